@@ -65,6 +65,7 @@ Result<member::MembershipOptions> FleetNode::options(std::string version) const 
                        to_string(options.seats.empty() ? address.value() : shown.ring->self().address),
                        std::move(version), shown.datacenter.empty() ? settings.source_datacenter() : shown.datacenter};
     options.address.lease_protocol = member::kLeaseProtocol;
+    options.address.share_protocol = member::kShareProtocol;
     options.address.is_worker = settings.worker();
     options.address.host = host_name();
     options.tls = tls_.proxies;
@@ -107,6 +108,7 @@ Task<Status> FleetNode::join(Services services, journal::Journal* records, std::
     };
     membership_ = std::make_unique<member::Membership>(std::move(of_member), store_, with_->proxy, std::move(process));
     sender_.emplace(*membership_, *backlog_);
+    connect_shares();
     context.on_message = [this](std::string body) { membership_->hear(std::move(body)); };
     context.on_call = [this](std::string body) { return membership_->answer_call(std::move(body)); };
     context.await_closures = [this, &control = Shard::here()] {
@@ -117,6 +119,19 @@ Task<Status> FleetNode::join(Services services, journal::Journal* records, std::
     };
     done = co_await membership_->start(by);
     co_return done;
+}
+
+void FleetNode::connect_shares() {
+    auto& context = with_->context;
+    member::ShareGiver::Workflow workflow;
+    workflow.is_running = [this] { return takes_journals_ && workflow_term_ == membership_->member().record().term; };
+    workflow.doubt = [this](fleet::Scopes ids) { return receiver_->doubt_follower(std::move(ids)); };
+    context.followers = &giver_.emplace(*membership_, with_->proxy, context, std::move(workflow));
+    giver_->start();
+    holder_.emplace(*membership_, with_->proxy, context, *backlog_);
+    context.want_share = [this, &control = Shard::here()](routing::ScopeId id) {
+        control.post([this, id] { holder_->want(id); });
+    };
 }
 
 Task<void> FleetNode::take_first_look() {
@@ -132,6 +147,14 @@ Task<void> FleetNode::take_first_look() {
 }
 
 Task<Result<std::string>> FleetNode::answer(fleet::MemberId from, Bytes call) {
+    if (member::is_share_call(call)) {
+        auto report = co_await holder_->answer(from, std::move(call));
+        co_return report;
+    }
+    if (member::is_share_request(call)) {
+        giver_->on_request();
+        co_return std::string();
+    }
     if (!member::is_lease_order(call)) {
         auto receiving = member::is_closure_call(call) ? read_closures() : receive(from, std::move(call));
         AWAIT_OK(std::move(receiving));
@@ -182,7 +205,9 @@ fleet::Scopes FleetNode::written_tables() {
     }
     // Their entries may arrive at any time.
     recent.tables().note(member::awaited_tables(record), recent.now());
-    return recent.tables().all().encode();
+    auto ids = giver_->announced();
+    ids.merge(recent.tables().all().encode());
+    return ids;
 }
 
 std::vector<routing::Side> FleetNode::clusters_down() const {
@@ -578,16 +603,30 @@ Task<void> FleetNode::hand_over(Deadline by) {
     co_await stop_workflow();
 }
 
+Task<void> FleetNode::return_share(Deadline by) {
+    const auto& clock = Shard::here().clock();
+    // A leader that is lost, or of an earlier release, makes no call.
+    while (!holder_->has_returned() && !by.passed(clock.now())) {
+        const auto seen = holder_->reported().version();
+        // A write stays open until the leader has its follow-up.
+        if (sender_->has_work()) co_await send_journal();
+        co_await holder_->reported().wait(seen, by.or_sooner(Deadline::in(clock, fleet::kSilence)));
+        if (holder_->reported().version() == seen) break;
+    }
+}
+
 Task<void> FleetNode::leave(Deadline by) {
     if (!admin_) co_return;
     membership_->decline_lead();
     leases_->decline();
+    holder_->decline();
     stop_.request();
     membership_->changed().notify();
     co_await gate_.drained();
     co_await hand_over(by);
     co_await resume_paused();
     co_await membership_->end_slow_writes(by);
+    co_await return_share(by);
     // A leader of protocol 1, or none, takes no journal.
     sent_at_ = Shard::here().now();
     while (sender_->has_work() && !by.passed(Shard::here().clock().now()) &&
@@ -607,6 +646,8 @@ Task<void> FleetNode::stop() {
     if (leases_) co_await leases_->stop();
     if (!membership_) co_return;
     co_await membership_->resign(Deadline::in(Shard::here().clock(), fleet::kLease));
+    co_await giver_->stop();
+    co_await holder_->stop();
     co_await membership_->stop();
 }
 

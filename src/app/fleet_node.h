@@ -5,6 +5,8 @@
 #include "control/model/router_builder.h"
 #include "member/journal_receiver.h"
 #include "member/journal_sender.h"
+#include "member/share_giver.h"
+#include "member/share_holder.h"
 #include "member/usage_sender.h"
 #include "sync/lease/lease_runner.h"
 
@@ -42,6 +44,8 @@ class FleetNode {
 
   private:
     Result<member::MembershipOptions> options(std::string version) const;
+    void connect_shares();
+    Task<void> return_share(Deadline by);
     Task<Status> follow(std::shared_ptr<const fleet::Record> record);
     Task<Result<std::string>> answer(fleet::MemberId from, Bytes call);
     Task<Status> receive(fleet::MemberId from, Bytes part);
@@ -84,6 +88,8 @@ class FleetNode {
     std::optional<member::Backlog> backlog_;
     std::unique_ptr<member::Membership> membership_;
     std::optional<member::JournalSender> sender_;
+    std::optional<member::ShareGiver> giver_;
+    std::optional<member::ShareHolder> holder_;
     std::optional<member::UsageSender> usage_sender_;
     std::optional<sync::LeaseRunner> leases_;
     admin::AdminServer* admin_ = nullptr;

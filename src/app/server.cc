@@ -445,7 +445,7 @@ Task<Status> Server::start_workers() {
     collectors_.add([times = context_->answer_times](metrics::MetricWriter& out) {
         for (const auto side : {routing::Side::source, routing::Side::target})
             out.histogram("penumbra_answer_seconds", "Latency of client requests on each cluster.",
-                          times->sum(side), {{"cluster", routing::to_string(side)}});
+                          times->own_sum(side), {{"cluster", routing::to_string(side)}});
     });
     collectors_.add([served = context_->served](metrics::MetricWriter& out) { served->collect(out); });
     collectors_.add([reads = context_->reads](metrics::MetricWriter& out) { reads->collect(out); });

@@ -8,7 +8,9 @@ namespace penumbra::app {
 
 Result<std::unique_ptr<WriteKeeper>> WriteKeeper::open(const storage::StateDirectory* directory, std::size_t shards,
                                                        const Clock& clock) {
-    const auto limits = sync::RecentWrites::ring_limits(shards);
+    auto limits = sync::RecentWrites::ring_limits(shards);
+    // A fleet has no directory here. Its leader takes the followers' writes into one more ring.
+    if (directory == nullptr) limits.push_back(sync::RecentWrites::ring_limits(1).back());
     const auto last = directory != nullptr ? sync::LastWrites::of_previous(*directory) : sync::LastWrites();
     auto memory = directory != nullptr ? storage::WriteMemory::create_shared(*directory, limits)
                                        : storage::WriteMemory::create_private(limits);

@@ -18,7 +18,7 @@ Task<void> History::poll() {
     most_pending_ = std::max<std::uint64_t>(most_pending_, with_.owed.total().entries);
     if (counters_ && Shard::here().now() < counters_->at + kStep) co_return;
     std::erase_if(marked_switches_, [this](const auto& one) { return book_.find(one.first) == nullptr; });
-    const auto traffic = co_await with_.data_plane.traffic();
+    const auto traffic = co_await with_.data_plane.fleet_traffic();
     Counters now{Shard::here().now(), traffic.requests, traffic.errors};
     for (const auto side : routing::kSides) now.answers[static_cast<std::size_t>(side)] = with_.answer_times->sum(side);
     if (counters_) add_sample(*counters_, now);

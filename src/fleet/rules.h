@@ -70,8 +70,16 @@ enum class Rule : std::uint8_t {
     journal_is_awaited,     ///< an old INSERT could bring back a row that was deleted since
     forwarded_lately,       ///< a leader that was stopped finds requests whose clients have gone on
     was_not_stopped,        ///< any proxy that was stopped finds such requests of its own clients
+    // Followers serve shadowed scopes.
+    share_holds,               ///< a follower that is cut off would read a former primary
+    share_is_recalled,         ///< so would one that has not heard of the recall
+    share_has_routes,          ///< so would one that has not followed the change yet
+    shared_writes_ended,       ///< a resync or a switch would see half of a follower's write
+    shared_write_is_recent,    ///< a tombstone that only one cluster has may hide an older one
+    half_write_is_kept,        ///< the leader may know nothing of a write that one cluster has
+    lost_follower_is_doubted,  ///< it may have sent a write to one cluster alone
 };
-constexpr std::size_t kRules = static_cast<std::size_t>(Rule::was_not_stopped) + 1;
+constexpr std::size_t kRules = static_cast<std::size_t>(Rule::lost_follower_is_doubted) + 1;
 std::string_view to_string(Rule rule);
 
 /// The rule's condition. The named fault "fleet.RULE" makes it true.

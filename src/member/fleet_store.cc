@@ -129,7 +129,8 @@ Status FleetStore::announce(fleet::MemberId self, const Address& address) {
                             {"datacenter", address.datacenter},
                             {"lease_protocol", std::to_string(address.lease_protocol)},
                             {"worker", address.is_worker},
-                            {"host", address.host}};
+                            {"host", address.host},
+                            {"share_protocol", std::to_string(address.share_protocol)}};
     TRY(client_.commit({.then = {etcd::Put{key(fmt::format("proxies/{}", self.value())), json::serialize(told),
                                            address.is_worker ? lease : 0},
                                  etcd::Put{key(fmt::format("present/{}", self.value())), "", lease}}}));
@@ -149,10 +150,11 @@ Result<Addresses> FleetStore::addresses() {
             return fail(Errc::corrupt, fmt::format("{}: the key {} does not have a valid Penumbra value",
                                                    to_string(options_), entry.key));
         TRY(const auto endpoint, Endpoint::parse(cql, 9042));
-        found.emplace(member_of(entry), Address{endpoint, etcd::text(told, "admin"), etcd::text(told, "seat"),
-                                                etcd::text(told, "version"), etcd::text(told, "datacenter"),
-                                                static_cast<int>(etcd::number(told, "lease_protocol")),
-                                                etcd::flag(told, "worker"), false, etcd::text(told, "host")});
+        found.emplace(member_of(entry),
+                      Address{endpoint, etcd::text(told, "admin"), etcd::text(told, "seat"),
+                              etcd::text(told, "version"), etcd::text(told, "datacenter"),
+                              static_cast<int>(etcd::number(told, "lease_protocol")), etcd::flag(told, "worker"), false,
+                              etcd::text(told, "host"), static_cast<int>(etcd::number(told, "share_protocol"))});
     }
     TRY(const auto present, client_.range(key("present/")));
     for (const auto& entry : present) {

@@ -24,6 +24,7 @@ struct Address {
     bool is_worker = false;   ///< it only takes leases, and is no member
     bool is_present = false;  ///< it has renewed its etcd lease lately
     std::string host = {};
+    int share_protocol = 0;  ///< see kShareProtocol
 };
 using Addresses = std::map<fleet::MemberId, Address>;
 

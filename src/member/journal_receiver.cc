@@ -68,6 +68,18 @@ void JournalReceiver::doubt(const fleet::Scopes& scopes, const sync::TableKeys& 
     }
 }
 
+Task<Status> JournalReceiver::doubt_follower(fleet::Scopes ids) {
+    const auto hold = gate_.try_hold();
+    if (!hold) co_return fail(Errc::unavailable, "the leader is stopping");
+    ids.merge(sync::AnnouncedTables().encode());
+    const FormerJournal written{.member = fleet::kNobody, .scopes = std::move(ids)};
+    doubt(scopes_of(written), tables_of(written).open, [](sync::Extent rows) {
+        return control::event::WriterDied{"a follower was lost while it was writing", std::move(rows)};
+    });
+    auto stored = co_await coordinator_.book().flush();
+    co_return stored;
+}
+
 Task<void> JournalReceiver::stop() {
     gate_.close();
     stop_.request();

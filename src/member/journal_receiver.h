@@ -30,6 +30,8 @@ class JournalReceiver {
     Task<void> stop();
     /// One part from a JournalSender.
     Task<Status> receive(fleet::MemberId from, Bytes part);
+    /// Stores the doubt that a lost follower causes in these scopes and tables.
+    Task<Status> doubt_follower(fleet::Scopes ids);
 
   private:
     /// Returns the batch when it is complete.

@@ -223,10 +223,14 @@ fleet::Scopes Membership::held() const {
     return ids;
 }
 
+void Membership::announce(const fleet::Scopes& ids) {
+    announcer_.announce(ids);
+    input_done();
+}
+
 Task<Status> Membership::announce_pending() {
     const auto scopes = held();
-    announcer_.announce(scopes);
-    input_done();
+    announce(scopes);
     const auto is_confirmed = [&] {
         return std::ranges::all_of(scopes, [this](ScopeId id) { return member_.may_write(id); });
     };
@@ -306,12 +310,7 @@ proxy::FleetPart Membership::part() {
     part.leads = member_.is_leader() && !member_.is_handing_over();
     part.term = member_.record().term.value();
     if (const auto address = leader()) part.leader = address->cql;
-    part.announce = [this](ScopeId scope) {
-        control_.post([this, scope] {
-            announcer_.announce({scope});
-            input_done();
-        });
-    };
+    part.announce = [this](ScopeId scope) { control_.post([this, scope] { announce({scope}); }); };
     // Shadowed and complete scopes are listed too: this proxy's routes follow the record only after it has read etcd.
     for (const auto& [id, scope] : member_.record().scopes) {
         if (scope.forwarded || scope.phase == routing::Phase::target_only) part.forwarded.push_back(id);
@@ -379,6 +378,7 @@ Task<Status> Membership::settle_all() {
     auto done = co_await process_.follow(known);
     CO_TRY(done);
     routed_ = known->term;
+    routed_epoch_ = known->epoch;
     tell_shards();
     changed_.notify();
     auto settling = proxy_.settle_all(moving_scopes(), Deadline::in(control_.clock(), kSettle));

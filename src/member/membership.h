@@ -76,6 +76,8 @@ class Membership final : public control::Others {
     void hear(std::string body);
     Task<Result<std::string>> answer_call(std::string body);
 
+    /// They stay announced for as long as MemberProcess::tables has them.
+    void announce(const fleet::Scopes& ids);
     /// Returns when every possible successor knows which scopes are in our journal.
     Task<Status> announce_pending();
     bool store_is_ok() const { return store_.status().state == control::FleetStatus::Etcd::State::ok; }
@@ -97,6 +99,8 @@ class Membership final : public control::Others {
     bool has_given_up() const { return gave_up_; }
     /// Whether the requests of earlier terms have ended.
     bool is_settled() const { return settled_ == member_.record().term; }
+    /// Of the last record that the routes have followed.
+    fleet::Epoch routed_epoch() const { return routed_epoch_; }
     /// The other proxy that leads, while it is heard.
     std::optional<Address> leader() const;
     /// How far timestamps have to run ahead of our clock, so as not to lie behind those of another proxy.
@@ -163,6 +167,7 @@ class Membership final : public control::Others {
     bool publishing_ = false;
     bool settling_ = false;
     std::optional<fleet::Term> routed_;  ///< our routes are those of this term's beginning, or newer
+    fleet::Epoch routed_epoch_{0};
     std::optional<fleet::Term> settled_;
 
     mutable std::mutex mutex_;  // guards `resyncable_`, which the background shard reads

@@ -30,11 +30,19 @@ class DataPlane : public sync::LiveTraffic {
   public:
     /// Every shard serves by `router` when this returns. Requests under way finish under the snapshot they took.
     virtual Task<void> publish(routing::RouterPtr router) = 0;
+    /// Of this process alone.
     virtual Task<Traffic> traffic() = 0;
+    /// With the requests and errors that followers have served themselves. The other sums always include them.
+    virtual Task<Traffic> fleet_traffic() { return traffic(); }
     /// See JournalDemand. It waits for no shard.
     virtual std::uint64_t journal_demand() const { return 0; }
     /// Timestamps that are given out run so far ahead of our clock from now on.
     virtual Task<void> lead_timestamps(Nanos lead) = 0;
+
+    /// A change of phase requires that this proxy alone serves the scope, from success until share(). Clients do not
+    /// wait. Call share() after a failure too.
+    virtual Task<Status> recall(routing::ScopeId /*scope*/, Deadline /*by*/) { co_return ok(); }
+    virtual void share(routing::ScopeId /*scope*/) {}
 
     using sync::LiveTraffic::hold;
     using sync::LiveTraffic::release;

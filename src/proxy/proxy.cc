@@ -34,6 +34,9 @@ Task<Unit> stop_shard(std::unique_ptr<ProxyShard>* proxy) {
     }
     co_return Unit{};
 }
+routing::ScopeId id_of_table(const sync::Place& place) {
+    return sync::AnnouncedTables::id_of_open(sync::table_key(place.keyspace(), place.table()));
+}
 // A shard that has stopped has no requests under way.
 Task<Status> wait_on_shard(ProxyShard* proxy, std::function<Task<Status>(ProxyShard*)> wait) {
     if (!proxy) co_return ok();
@@ -185,9 +188,60 @@ Task<Traffic> Proxy::traffic() {
         sum.writes_not_understood += part.writes_not_understood;
         sum.overloaded += part.overloaded;
         sum.memory_used += part.memory_used;
+        sum.relayed += part.relayed;
+        sum.relayed_errors += part.relayed_errors;
     };
     co_await visit_shards(std::move(add));
     co_return sum;
+}
+
+Task<Traffic> Proxy::fleet_traffic() {
+    auto sum = co_await traffic();
+    const std::lock_guard lock(mutex_);
+    sum.requests += of_followers_.requests;
+    sum.errors += of_followers_.errors;
+    co_return sum;
+}
+
+std::uint64_t Proxy::journal_demand() const {
+    const std::lock_guard lock(mutex_);
+    return context_.journal_demand->sum() + of_followers_.journal_demand;
+}
+
+Task<FleetCounts> Proxy::own_counts(Nanos slow_after) {
+    const auto sum = co_await traffic();
+    FleetCounts counts{sum.requests - sum.relayed, sum.errors - sum.relayed_errors, context_.journal_demand->sum()};
+    for (const auto side : routing::kSides)
+        counts.answer_times[static_cast<std::size_t>(side)] = context_.answer_times->own_sum(side);
+    ShardVisit add = [&](ProxyShard& proxy) { proxy.services().gates().add_outcomes(counts.outcomes, slow_after); };
+    co_await visit_shards(std::move(add));
+    co_return counts;
+}
+
+Nanos Proxy::add_counts(const FleetCounts& of_follower) {
+    const std::lock_guard lock(mutex_);
+    of_followers_.add(of_follower);
+    context_.answer_times->set_of_followers(of_followers_.answer_times);
+    return slow_after_;
+}
+
+Task<ShareUse> Proxy::renew_share(ShareRenewal renewal) {
+    ShareUse use;
+    ShardVisit renew = [&renewal, &use](ProxyShard& proxy) { proxy.exchanges().renew_share(renewal, use); };
+    co_await visit_shards(std::move(renew));
+    co_return use;
+}
+
+Task<Status> Proxy::recall(routing::ScopeId scope, Deadline by) {
+    if (context_.followers == nullptr) co_return ok();
+    auto recalling = context_.followers->recall({scope}, std::nullopt);
+    co_await std::move(recalling);
+    auto settled = co_await context_.followers->settle(scope, nullptr, by);
+    co_return settled;
+}
+
+void Proxy::share(routing::ScopeId scope) {
+    if (context_.followers != nullptr) context_.followers->share(scope);
 }
 
 Task<HoldReport> Proxy::last_hold(routing::ScopeId scope) {
@@ -196,7 +250,11 @@ Task<HoldReport> Proxy::last_hold(routing::ScopeId scope) {
 }
 
 Task<Status> Proxy::settle(routing::ScopeId scope, sync::PlacePtr place, Deadline by) {
-    return await_shards([scope, place, by](ProxyShard* proxy) { return proxy->drains().settle(scope, place, by); });
+    // The followers come first, because one of their writes may go on here.
+    if (context_.followers != nullptr) AWAIT_OK(context_.followers->settle(scope, place, by));
+    ShardWait wait = [scope, place, by](ProxyShard* proxy) { return proxy->drains().settle(scope, place, by); };
+    auto settled = co_await await_shards(std::move(wait));
+    co_return settled;
 }
 
 Task<Status> Proxy::hand_over(routing::ScopeId scope, routing::Side next, SlowWrites slow, Deadline by) {
@@ -237,8 +295,19 @@ Task<Status> Proxy::end_leased_requests(std::vector<routing::ScopeId> scopes, Sl
 }
 
 Task<Status> Proxy::pause(std::vector<routing::ScopeId> scopes, routing::Side lost, Nanos grace) {
-    return await_shards(
-        [scopes, lost, grace](ProxyShard* proxy) { return proxy->drains().pause(scopes, lost, grace); });
+    if (context_.followers != nullptr) {
+        auto newly = scopes;
+        {
+            const std::lock_guard lock(mutex_);
+            std::erase_if(newly, [this](routing::ScopeId scope) { return !paused_.insert(scope).second; });
+        }
+        // A follower acknowledges only what both clusters have, so its writes in flight may go on.
+        auto recalling = context_.followers->recall(std::move(newly), std::nullopt);
+        co_await std::move(recalling);
+    }
+    ShardWait wait = [scopes, lost, grace](ProxyShard* proxy) { return proxy->drains().pause(scopes, lost, grace); };
+    auto paused = co_await await_shards(std::move(wait));
+    co_return paused;
 }
 
 Task<void> Proxy::resume(routing::ScopeId scope) {
@@ -247,12 +316,20 @@ Task<void> Proxy::resume(routing::ScopeId scope) {
         proxy.services().progress().note();
     });
     co_await traffic();  // behind them in every shard's queue
+    const std::lock_guard lock(mutex_);
+    if (paused_.erase(scope) > 0) share(scope);
 }
 
 Task<std::map<routing::ScopeId, ScopeErrors>> Proxy::failures() {
     std::map<routing::ScopeId, ScopeErrors> sum;
     ShardVisit add = [&sum](ProxyShard& proxy) { proxy.services().gates().add_failures(sum); };
     co_await visit_shards(std::move(add));
+    const std::lock_guard lock(mutex_);
+    for (const auto& [scope, one] : of_followers_.outcomes) {
+        if (one.failures + one.refusals == 0) continue;
+        sum[scope].failures += one.failures;
+        sum[scope].refusals += one.refusals;
+    }
     co_return sum;
 }
 
@@ -272,6 +349,12 @@ Task<std::vector<ScopeOutcomes>> Proxy::outcomes(std::vector<routing::ScopeId> s
             proxy.services().gate(scopes[i]).add_outcomes(sums[i], slow_after);
     };
     co_await visit_shards(std::move(add));
+    const std::lock_guard lock(mutex_);
+    slow_after_ = slow_after;
+    for (std::size_t i = 0; i < scopes.size(); ++i) {
+        const auto found = of_followers_.outcomes.find(scopes[i]);
+        if (found != of_followers_.outcomes.end()) sums[i] += found->second;
+    }
     co_return sums;
 }
 
@@ -349,7 +432,13 @@ Task<Status> Proxy::hold(routing::ScopeId scope, sync::PlacePtr place, Deadline 
     ShardWait hold_place = [scope, place, by, is_shared = taken == Taken::shared](ProxyShard* proxy) {
         return is_shared ? proxy->drains().settle(scope, place, by) : proxy->drains().hold(scope, place, by);
     };
-    auto held = co_await await_shards(std::move(hold_place));
+    Status held = ok();
+    if (auto* followers = context_.followers) {
+        auto recalling = followers->recall({id_of_table(*place)}, scope);
+        co_await std::move(recalling);
+        held = co_await followers->settle(scope, place, by);
+    }
+    if (held) held = co_await await_shards(std::move(hold_place));
     if (!held) co_await release(scope, place);
     co_return held;
 }
@@ -358,6 +447,7 @@ Task<void> Proxy::release(routing::ScopeId scope, sync::PlacePtr place) {
     // The holder may have written at the current time.
     for (const auto& part : place->parts())
         context_.partition_order->raise(part.partition, Shard::here().clock().wall_micros());
+    share(id_of_table(*place));
     if (return_hold(scope, place)) co_return;
     ShardVisit let_go = [scope, place](ProxyShard& proxy) { proxy.services().gate(scope).release(place); };
     co_await visit_shards(std::move(let_go));

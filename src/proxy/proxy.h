@@ -7,6 +7,7 @@
 
 #include "proxy/data_plane.h"
 #include "proxy/proxy_shard.h"
+#include "proxy/stats/fleet_counts.h"
 #include "runtime/notifier.h"
 
 namespace penumbra::proxy {
@@ -28,7 +29,10 @@ class Proxy final : public DataPlane {
     /// The one published last. Any thread.
     routing::RouterPtr router() const;
     Task<Traffic> traffic() override;
-    std::uint64_t journal_demand() const override { return context_.journal_demand->sum(); }
+    Task<Traffic> fleet_traffic() override;
+    std::uint64_t journal_demand() const override;
+    Task<Status> recall(routing::ScopeId scope, Deadline by) override;
+    void share(routing::ScopeId scope) override;
     Task<void> lead_timestamps(Nanos lead) override;
     Task<Status> pause(std::vector<routing::ScopeId> scopes, routing::Side lost, Nanos grace) override;
     Task<void> resume(routing::ScopeId scope) override;
@@ -55,6 +59,11 @@ class Proxy final : public DataPlane {
 
     /// This proxy is one of a fleet, with this part in it from now on.
     Task<void> take_part(FleetPart part);
+    /// These two are for a follower. An answer is slow if it takes longer than `slow_after`.
+    Task<ShareUse> renew_share(ShareRenewal renewal);
+    Task<FleetCounts> own_counts(Nanos slow_after);
+    /// For the leader. Returns the `slow_after` of the last outcomes().
+    Nanos add_counts(const FleetCounts& of_follower);
     /// See WrittenScopes.
     void allow_writes(const std::vector<routing::ScopeId>& scopes);
     Task<std::set<routing::ScopeId>> sweep_writes();
@@ -120,6 +129,9 @@ class Proxy final : public DataPlane {
     std::unordered_map<routing::ScopeId, std::vector<sync::PlacePtr>> places_;
     std::unordered_map<routing::ScopeId, HoldReport> reports_;
     std::set<routing::ScopeId> deferring_;  ///< see defer_counters()
+    std::set<routing::ScopeId> paused_;
+    FleetCounts of_followers_;
+    Nanos slow_after_{0};
 };
 
 }  // namespace penumbra::proxy

@@ -245,7 +245,7 @@ Task<Result<http::Response>> Api::status() {
 
 Task<json::object> Api::status_without_migrations() {
     const auto& surroundings = coordinator_.surroundings();
-    const auto traffic = co_await surroundings.data_plane.traffic();
+    const auto traffic = co_await surroundings.data_plane.fleet_traffic();
     const auto& clock = Shard::here().clock();
     const auto now = clock.wall_micros();
     const auto owed = surroundings.owed.total();

@@ -32,8 +32,10 @@ Task<Status> FencedChange::change_alone(ScopeId scope, Move move, bool force, Ch
     const auto is_overtaken = [&] {
         return book_.find(scope)->phase != move.from || replay_scopes_.is_failing_over(scope);
     };
-    Status done = ok();
-    do {
+    auto done = co_await surroundings_.data_plane.recall(
+        scope, Deadline::in(Shard::here().clock(), force ? options_.hold_timeout : options_.settle_timeout));
+    if (!done) done = fail(done.error().in("nothing changed"));
+    for (bool goes_on = done.has_value(); goes_on; goes_on = drain.next_attempt()) {
         // A failover does not wait for this part.
         if (!is_overtaken()) co_await drain.catch_up();
         if (is_overtaken()) {
@@ -44,7 +46,8 @@ Task<Status> FencedChange::change_alone(ScopeId scope, Move move, bool force, Ch
         book_.set_changing(scope);
         done = co_await carry_out(scope, move, force, &drain, report);
         book_.set_changing(std::nullopt);
-    } while (drain.next_attempt());
+    }
+    surroundings_.data_plane.share(scope);
     if (done && move.changes_primary()) surroundings_.owed.seal(routing::primary_of(move.to), scope);
     co_await drain.end();
     if (done) done = co_await await_earlier_requests(scope, move);

@@ -397,6 +397,14 @@ Task<void> change_schema(ShardServices* shard, ClientPtr client, std::int16_t st
     // of a write under the schema that it had.
     const auto soon = Deadline::in(Shard::here().clock(), shard->options().shadow_timeout);
     for (const auto side : routing::kSides) co_await shard->context().abandoned_writes->await_responses(side, soon);
+    // Only the leader knows which default TTL the clusters give a write meanwhile.
+    const auto object = schema::object_of(*work.statement, work.keyspace);
+    const auto table_id = sync::AnnouncedTables::id_of_open(sync::table_key(object.keyspace, object.name));
+    auto* const followers = shard->context().followers;
+    if (followers != nullptr) {
+        auto recalling = followers->recall({table_id}, std::nullopt);
+        co_await std::move(recalling);
+    }
     const bool in_passing = reply.has_value();
     // The outcome of a pending change is read from the primary's schema, which must not stand in for an acceptance.
     const bool is_stored = work.wanted_there && (!client->identity().has_login() || !work.looks_applied());
@@ -425,6 +433,7 @@ Task<void> change_schema(ShardServices* shard, ClientPtr client, std::int16_t st
         work.report(std::move(record), change.id);
         co_await Work::leave_pending(&work, std::move(change));
     }
+    if (followers != nullptr) followers->share(table_id);
     turn.reset();
     reply_outcome(*client, stream, *reply, work.primary);
 }

@@ -69,7 +69,8 @@ Task<Status> Drains::settle(ScopeId scope, const sync::PlacePtr& place, Deadline
 
 Task<Status> Drains::settle_all(std::vector<ScopeId> scopes, Deadline by) {
     std::vector<Task<Status>> drains;
-    const RequestFilter any = [](const Exchange& /*exchange*/) { return true; };
+    // The leader recalls these itself.
+    const RequestFilter any = [](const Exchange& exchange) { return !exchange.request().flags.is_shared; };
     drains.reserve(scopes.size());
     for (const auto scope : scopes) drains.push_back(drain_gate(&shard_.gate(scope), any, by));
     auto drained = co_await when_all(std::move(drains));

@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/inject.h"
+#include "fleet/rules.h"
 #include "proxy/client/login_checks.h"
 #include "proxy/exchange/exchange_pool.h"
 #include "proxy/exchange/hand_over.h"
@@ -67,8 +68,10 @@ bool Exchange::check_decoded(const std::optional<DecodeFailure>& failure) {
 void Exchange::start() {
     if (request_.subrequest) [[unlikely]]
         return start_subrequest();
+    if (request_.flags.is_mirrored) [[unlikely]]
+        return forward();  // It was served under a Share, and has waited for a leader.
     gates_.resume();
-    flags_.waits_for_schema = flags_.waits_for_disk = false;
+    flags_.waits_for_schema = flags_.waits_for_disk = request_.flags.is_shared = false;
     request_.plan(shard_.router(), shard_.texts());
     if (hand_over(shard_, request_)) return finish();
     Phases phases;
@@ -77,7 +80,7 @@ void Exchange::start() {
         if (const auto why = cleanup_refusal(request_, *shard_.router()); !why.empty())
             return refuse(cql::ErrorCode::invalid, why);
     }
-    if (shard_.fleet() && !serve_here()) [[unlikely]]
+    if (shard_.fleet() && !serve_here(phases)) [[unlikely]]
         return;
     if (request_.is_prepare()) [[unlikely]] {
         const auto why = divided_batch_refusal(*request_.pieces.front().plan, shard_);
@@ -126,11 +129,20 @@ bool Exchange::route(Phases& phases) {
     return true;
 }
 
-bool Exchange::serve_here() {
-    const auto [to, why] = route_in_fleet(shard_, request_);
+bool Exchange::serve_here(const Phases& phases) {
+    // Any other write gets its timestamp after its waits, so that it is later than what it has waited for.
+    const bool may_be_shared = !shard_.fleet()->leads && routing::is_shadowed(request_.phase);
+    if (may_be_shared) assign_timestamp();
+    auto [to, why] = route_in_fleet(shard_, request_, phases);
+    if (to == FleetRoute::To::here_with_share && request_.is_read() && pool_.read_share() != 0 &&
+        (request_.flags.is_drawn || pool_.shadow_reads().draws(pool_.read_share()))) [[unlikely]] {
+        request_.flags.is_drawn = true;
+        to = FleetRoute::To::leader;
+    }
     request_.flags.needs_lease = to == FleetRoute::To::here_with_lease;
+    request_.flags.is_shared = to == FleetRoute::To::here_with_share;
     if (to == FleetRoute::To::leader) {
-        assign_timestamp();
+        if (!may_be_shared) assign_timestamp();
         forward();
         return false;
     }
@@ -142,10 +154,16 @@ bool Exchange::serve_here() {
     return true;
 }
 
-void Exchange::forward() {
+void Exchange::forward(bool may_be_applied) {
     if (!forwarder_)
         forwarder_ = std::make_unique<Forwarder>(shard_, request_, response_, static_cast<Forwarder::Listener&>(*this));
-    forwarder_->send();
+    forwarder_->send(may_be_applied);
+}
+
+void Exchange::on_leader_end(bool is_result) {
+    if (!request_.flags.is_mirrored) return finish();
+    write_.on_leader_end(is_result);
+    advance();
 }
 
 bool Exchange::screen() {
@@ -313,7 +331,7 @@ void Exchange::on_primary_end(const cql::FrameView* frame, const Error* error) {
             answer();
         }
         return advance();
-    } else if (request_.is_read() && retry_trace(frame)) {
+    } else if (request_.is_read() && (retry_shared_read(frame) || retry_trace(frame))) {
         return;
     }
     if (primary_.is_ok()) report_executed(shard_, request_);
@@ -330,10 +348,21 @@ void Exchange::on_primary_end(const cql::FrameView* frame, const Error* error) {
         response_.answer_prepare(*frame);
     } else {
         answer();
-        if (const auto share = pool_.read_share(); share != 0 && !request_.subrequest) [[unlikely]]
+        if (const auto share = pool_.read_share(); share != 0 && !request_.subrequest && !request_.flags.is_shared)
+            [[unlikely]]
             offer_read(shard_, pool_.shadow_reads(), share, request_, primary_, frame);
     }
     advance();
+}
+
+bool Exchange::retry_shared_read(const cql::FrameView* frame) {
+    if (!request_.flags.is_shared || !request_.deadline.is_armed()) return false;
+    // The leader may reach a cluster that this proxy cannot.
+    if (frame && fleet::holds(fleet::Rule::share_holds, shard_.share().holds(lease_clock()))) [[likely]]
+        return false;
+    request_.flags.needs_leader = true;
+    restart_read();
+    return true;
 }
 
 bool Exchange::retry_trace(const cql::FrameView* frame) {
@@ -483,6 +512,20 @@ void Exchange::restart_read() {
         const auto& own = part->request_.subrequest;
         if (own && own->deadline == &request_.deadline) part->abandon(part->primary_.side());
     }
+}
+
+void Exchange::review_share(bool has_lapsed, std::vector<SharedWrite>& open) {
+    const bool is_withheld = shard_.share().withholds(request_.scopes.front());
+    if (!request_.flags.is_mirrored) {
+        if (primary_.is_in_flight() && (has_lapsed || is_withheld)) restart_read();
+        return;
+    }
+    add_shared_writes(shard_, request_, write_.shared_at(), open);
+    if (!is_withheld || Shard::here().now() < write_.shared_at() + shard_.write_patience().of(true)) return;
+    const auto serial = request_.serial;
+    const auto primary = routing::primary_of(request_.phase);
+    abandon(routing::other(primary));
+    if (request_.serial == serial) abandon(primary);
 }
 
 bool Exchange::may_write_to(const sync::Place& place) const {

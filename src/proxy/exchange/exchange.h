@@ -61,6 +61,9 @@ class Exchange final : MirroredWrite::Coordinator, ScopeGate::Waiter, Forwarder:
     void outlive_lease() { request_.flags.outlives_lease = true; }
     /// Takes a read out of its gates, and runs it again once they are open.
     void restart_read();
+    /// For a request under a Share, after its renewal. A read that the Share has not covered throughout runs again. A
+    /// write is added to `open`, and goes to the leader if it is slow and its scope is withheld.
+    void review_share(bool has_lapsed, std::vector<SharedWrite>& open);
 
     /// Only exchanges enter a gate as its waiters.
     static Exchange& of(ScopeGate::Waiter& waiter) { return static_cast<Exchange&>(waiter); }
@@ -96,11 +99,13 @@ class Exchange final : MirroredWrite::Coordinator, ScopeGate::Waiter, Forwarder:
     // The steps that return a bool return false if the request does not go on now. It may have ended.
     bool check_decoded(const std::optional<DecodeFailure>& failure);
     bool route(Phases& phases);
-    bool serve_here();
+    bool serve_here(const Phases& phases);
     bool screen();
     bool evaluate_volatiles();
     void start_subrequest();
-    void forward();
+    void forward(bool may_be_applied = false);
+    void ask_leader(bool may_be_applied) override { forward(may_be_applied); }
+    void on_leader_end(bool is_result) override;
     void split();
     static Task<void> run_split(Exchange* self);
     void assign_timestamp();
@@ -115,6 +120,8 @@ class Exchange final : MirroredWrite::Coordinator, ScopeGate::Waiter, Forwarder:
     /// These two ask the other cluster. They return false if it was asked already, or cannot help.
     bool retry_trace(const cql::FrameView* frame);
     bool retry_prepare();
+    /// The same for a read under a Share, and the leader.
+    bool retry_shared_read(const cql::FrameView* frame);
     /// Runs the merge rule, and ends a request that is complete.
     void advance() override;
     /// Ends a request that was sent nowhere.

@@ -120,6 +120,19 @@ void ExchangePool::on_new_leader() {
     }
 }
 
+void ExchangePool::renew_share(ShareRenewal renewal, ShareUse& use) {
+    // The leader may have changed a primary, and changed it back, without this proxy.
+    const bool has_lapsed = !shard_.share().holds(lease_clock()) || renewal.until == SteadyTime();
+    shard_.share().renew(std::move(renewal), use);
+    auto& removals = shard_.stats().cell_removals;
+    use.cell_removals.insert(use.cell_removals.end(), removals.begin(), removals.end());
+    removals.clear();
+    for (std::size_t i = 0; i < exchanges_.size(); ++i) {
+        auto& exchange = *exchanges_[i];
+        if (!exchange.is_free() && exchange.request().flags.is_shared) exchange.review_share(has_lapsed, use.open);
+    }
+}
+
 void ExchangePool::time_out_all() {
     for (const auto& exchange : exchanges_) {
         if (!exchange->is_free()) exchange->on_request_deadline();

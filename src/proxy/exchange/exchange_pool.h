@@ -33,6 +33,8 @@ class ExchangePool final : public SubrequestRunner {
     std::vector<Exchange*> parts() const;
     void on_new_leader();
     void on_announcement();
+    /// Installs the renewal, and adds this shard's writes to `use`.
+    void renew_share(ShareRenewal renewal, ShareUse& use);
     /// Ends every wait for a cluster as if its deadline had come.
     void time_out_all();
 

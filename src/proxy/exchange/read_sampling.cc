@@ -40,7 +40,8 @@ std::optional<NotCompared> reason_to_skip(const ClientRequest& request, const cq
 
 void offer_read(ShardServices& shard, ShadowReads& reads, std::uint32_t per_million, const ClientRequest& request,
                 const Leg& primary, const cql::FrameView* response) {
-    if (!request.is_read() || request.pieces.size() != 1 || !reads.draws(per_million)) return;
+    if (!request.is_read() || request.pieces.size() != 1 || !(request.flags.is_drawn || reads.draws(per_million)))
+        return;
     // A read that was not sent has no latency to compare.
     if (response ? refuses_statement(*response) : primary.outcome() != LegOutcome::unknown) return;
     const auto& piece = request.pieces.front();

@@ -34,6 +34,9 @@ struct ForwardMark {
     bool operator==(const ForwardMark&) const = default;
 };
 
+/// In ForwardMark::round: the follower has drawn this read for a comparison with the shadow.
+constexpr std::uint64_t kDrawnRead = std::uint64_t{1} << 63U;
+
 /// Marks a fleet message whose reply waits until the receiver has carried it out.
 constexpr ForwardMark kCallMark{.term = 1};
 

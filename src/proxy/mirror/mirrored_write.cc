@@ -4,7 +4,9 @@
 
 #include "base/inject.h"
 #include "cql/protocol/response_peeks.h"
+#include "fleet/rules.h"
 #include "proxy/client/backend_reply.h"
+#include "proxy/mirror/journal_size.h"
 #include "proxy/mirror/write_reports.h"
 
 namespace penumbra::proxy {
@@ -22,6 +24,11 @@ MirroredWrite::MirroredWrite(ShardServices& shard, ClientRequest& request, const
       pending_(shard, request, *this) {}
 
 bool MirroredWrite::begin() {
+    if (request_.flags.is_shared) {
+        shared_at_ = Shard::here().now();
+        shard_.stats().journal_demand += estimate_journal_size(request_, shard_.options().durability);
+        return true;
+    }
     record_.begin(shard_, request_);
     shadow_.begin();
     return request_.subrequest || !pending_.append_intents();
@@ -59,8 +66,10 @@ void MirroredWrite::on_primary_adopted() {
 
 bool MirroredWrite::run() {
     if (INJECT("proxy.ack_before_append") && primary_.is_ok() && !response_.is_answered()) response_.answer_kept();
-    auto step = ask_merge_rule();
+    auto step = has_asked_leader() ? MergeStep::wait : ask_merge_rule();
     while (carry_out(step)) step = ask_merge_rule();
+    if (has_asked_leader()) [[unlikely]]
+        return end_after_leader();
     if (step != MergeStep::finish) return false;
     if (!is_on_both()) [[unlikely]] {
         // The request stays open until then, so a crash cannot lose the follow-up unnoticed.
@@ -75,8 +84,6 @@ bool MirroredWrite::run() {
     } else {
         pending_.release();
     }
-    if (request_.traits.removes_cells && primary_.outcome() != LegOutcome::refused && !shadow_.was_without_effect())
-        note_cell_removals(shard_, request_);
     return true;
 }
 
@@ -90,6 +97,8 @@ MergeStep MirroredWrite::ask_merge_rule() const {
     state.may_be_made_sure = may_replay_to_both(request_, primary_.result());
     state.is_logged = request_.is_committed();
     state.is_refused_for_good = is_refused_for_good();
+    state.is_shared = request_.flags.is_shared;
+    state.has_response = !response_.kept().empty() || primary_.stale_statement();
     shadow_.describe(state);
     return next_step(state);
 }
@@ -136,9 +145,8 @@ bool MirroredWrite::carry_out(MergeStep step) {
         case MergeStep::tell_of_primary:
             if (response_.kept().empty()) {
                 // A failover may make the shadow the primary before a resync has removed the write there.
-                const auto shadow = shadow_.leg().outcome();
-                const bool is_nowhere = shadow == LegOutcome::unused || shadow == LegOutcome::refused ||
-                                        primary_.stale_statement() || INJECT("proxy.refuse_write_on_shadow");
+                const bool is_nowhere =
+                    !shadow_.may_have_write() || primary_.stale_statement() || INJECT("proxy.refuse_write_on_shadow");
                 response_.answer_failure(primary_error_, is_nowhere ? primary_.applied() : Applied::unknown);
             } else {
                 response_.answer_kept();
@@ -153,8 +161,47 @@ bool MirroredWrite::carry_out(MergeStep step) {
         case MergeStep::tell_of_journal:
             response_.answer_failure(pending_.error(), Applied::unknown);
             return true;
+        case MergeStep::ask_leader:
+            ask_leader();
+            return false;
     }
     return false;
+}
+
+void MirroredWrite::ask_leader() {
+    at_leader_ = AtLeader::asked;
+    if (shadow_.leg().is_in_flight()) {
+        shadow_.cancel_deadline();
+        shadow_.give_up({Errc::timeout, "the shadow is slower than the primary, so the leader journals the write"});
+    }
+    // As on the leader, the client gets the primary's own refusal even if the shadow has the write.
+    const bool may_be_applied =
+        primary_.outcome() != LegOutcome::refused || (response_.kept().empty() && shadow_.may_have_write());
+    if (request_.deadline.is_armed()) return coordinator_.ask_leader(may_be_applied);
+    at_leader_ = AtLeader::failed;
+    response_.answer_failure(Error(Errc::timeout, "the clusters did not both confirm the write in time"),
+                             Applied::unknown);
+}
+
+bool MirroredWrite::end_after_leader() {
+    if (at_leader_ == AtLeader::asked) return false;
+    if (!needs_follow_up()) return true;
+    // The client has got the leader's outcome, and no entry may have the write.
+    auto last = outcome();
+    last.primary.outcome = at_leader_ == AtLeader::applied ? LegOutcome::ok : LegOutcome::unknown;
+    last.is_refused_for_good &= at_leader_ == AtLeader::failed;
+    return !pending_.append_follow_ups(last);
+}
+
+bool MirroredWrite::needs_follow_up() const {
+    if (!has_asked_leader() || fleet::holds(fleet::Rule::half_write_is_kept, false)) return false;
+    if (at_leader_ == AtLeader::failed) return primary_.outcome() != LegOutcome::refused || shadow_.may_have_write();
+    // Both clusters have the write by now, and an unconfirmed attempt is a late copy of it.
+    WriteOutcome late;
+    late.primary.outcome = LegOutcome::ok;
+    late.shadow.outcome = LegOutcome::unknown;
+    return (primary_.outcome() == LegOutcome::unknown || shadow_.leg().outcome() == LegOutcome::unknown) &&
+           may_arrive_late(request_, late, false);
 }
 
 void MirroredWrite::make_pending(PendingForm form) {
@@ -192,7 +239,8 @@ void MirroredWrite::time_out() {
 void MirroredWrite::shed_shadow() {
     // Any other write would require a resync, or would fail for its client.
     const bool journal_suffices = request_.traits.mirroring == Mirroring::exact && !shadow_.is_strict();
-    if (!journal_suffices || !shadow_.leg().is_in_flight() || !primary_.is_ok() || pending_.state() == Owing::appending)
+    if (!journal_suffices || request_.flags.is_shared || !shadow_.leg().is_in_flight() || !primary_.is_ok() ||
+        pending_.state() == Owing::appending)
         return;
     shadow_.cancel_deadline();
     ++shard_.counters().shadow_given_up;
@@ -203,6 +251,14 @@ void MirroredWrite::shed_shadow() {
 
 void MirroredWrite::end() {
     shadow_.end();
+    const bool may_be_applied = primary_.is_ok() || primary_.outcome() == LegOutcome::unknown;
+    if (request_.traits.removes_cells && request_.flags.is_mirrored && may_be_applied && !shadow_.was_without_effect())
+        note_cell_removals(shard_, request_);
+    if (request_.flags.is_shared) {
+        using enum ShardShare::End;
+        const bool is_lost = pending_.record_state() == WriteRecord::State::open;
+        end_shared_write(shard_, request_, shared_at_, is_lost ? lost : needs_follow_up() ? follow_up : settled);
+    }
     if (record_.has_begun()) record_.end(shard_, request_, written_sides(), pending_.record_state());
 }
 
@@ -223,6 +279,7 @@ std::uint8_t MirroredWrite::written_sides() const {
 void MirroredWrite::reset() {
     shadow_.reset();
     pending_.reset();
+    at_leader_ = AtLeader::no;
     primary_error_ = {};
 }
 

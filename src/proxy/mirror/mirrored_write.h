@@ -16,6 +16,8 @@ class MirroredWrite final : PendingEntries::Listener {
         virtual void send_legs() = 0;
         /// The write was refused before it was sent.
         virtual void finish() = 0;
+        /// Forwards the write. on_leader_end() follows, possibly within this call.
+        virtual void ask_leader(bool may_be_applied) = 0;
 
       protected:
         ~Coordinator() = default;
@@ -41,6 +43,11 @@ class MirroredWrite final : PendingEntries::Listener {
     /// Carries out steps until the write has to wait. Returns true if it is complete.
     bool run();
 
+    /// These three are for a write under a Share. The client has its response when the leader has ended.
+    bool has_asked_leader() const { return at_leader_ != AtLeader::no; }
+    void on_leader_end(bool is_result) { at_leader_ = is_result ? AtLeader::applied : AtLeader::failed; }
+    SteadyTime shared_at() const { return shared_at_; }
+
     /// Answers a write that is still waiting for its intents. Returns false for any other.
     bool time_out_intents();
     /// Answers a write whose primary has ended, if the client must not wait any longer. The write goes on.
@@ -53,6 +60,8 @@ class MirroredWrite final : PendingEntries::Listener {
     void reset();
 
   private:
+    enum class AtLeader : std::uint8_t { no, asked, applied, failed };
+
     void on_intents_end(const Error* failure) override;
     void on_append_end() override;
     void on_follow_ups_end() override { coordinator_.advance(); }
@@ -65,6 +74,11 @@ class MirroredWrite final : PendingEntries::Listener {
     /// Returns false if no step follows now.
     bool carry_out(MergeStep step);
     void make_pending(PendingForm form);
+    void ask_leader();
+    /// Returns true if the write is complete.
+    bool end_after_leader();
+    /// Whether the leader's attempt leaves something of this proxy's own attempt uncovered.
+    bool needs_follow_up() const;
 
     ShardServices& shard_;
     ClientRequest& request_;
@@ -74,6 +88,8 @@ class MirroredWrite final : PendingEntries::Listener {
     ShadowWrite shadow_;
     PendingEntries pending_;
     WriteRecord record_;
+    AtLeader at_leader_ = AtLeader::no;
+    SteadyTime shared_at_;
     Error primary_error_;  ///< why the primary has no response
 };
 

@@ -67,6 +67,9 @@ class ShadowWrite {
     void record_append() const;
 
     const Leg& leg() const { return leg_; }
+    bool may_have_write() const {
+        return leg_.outcome() != LegOutcome::unused && leg_.outcome() != LegOutcome::refused;
+    }
     bool was_without_effect() const { return state_.changed_nothing; }
     /// Whether the rows are resynced even if both clusters have the write. Lists keep the order of arrival.
     bool compares_lists() const { return state_.compares_lists; }

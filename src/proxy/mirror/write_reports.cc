@@ -1,8 +1,10 @@
 #include "proxy/mirror/write_reports.h"
 
 #include <algorithm>
+#include <array>
 #include <utility>
 
+#include "base/assert.h"
 #include "base/inject.h"
 #include "cql/language/parser.h"
 #include "cql/language/rewrite.h"
@@ -49,21 +51,38 @@ void write_removal(Writer out, routing::ScopeId scope, std::int32_t delay, const
     std::ranges::for_each(key, write);
 }
 
-void take_removal(Reader& in, sync::CellRemovals& record, std::int64_t now) {
-    const routing::ScopeId scope(in.u32().value());
-    const auto due = now + in.u32().value();
-    const auto partition_columns = in.u32().value();
-    std::vector<BytesView> key(in.u32().value());
-    const auto read = [&in] { return in.take(in.u32().value()).value(); };
-    const sync::CellRemovals::TableName table{text_of(read()), text_of(read())};
-    std::ranges::generate(key, read);
-    if (key.empty()) return record.add_scan(scope, table, due);
+Result<BytesView> read_run(Reader& in) {
+    TRY(const auto size, in.u32());
+    return in.take(size);
+}
+
+Status take_removal(Reader& in, sync::CellRemovals& record, std::int64_t now) {
+    std::array<std::uint32_t, 4> head{};
+    for (auto& number : head) {
+        TRY(number, in.u32());
+    }
+    const routing::ScopeId scope(head[0]);
+    const auto due = now + head[1];
+    const auto partition_columns = head[2];
+    TRY(const auto keyspace, read_run(in));
+    TRY(const auto name, read_run(in));
+    const sync::CellRemovals::TableName table{text_of(keyspace), text_of(name)};
+    std::vector<BytesView> key;
+    while (key.size() < head[3]) {
+        TRY(key.emplace_back(), read_run(in));
+    }
+    if (key.empty()) {
+        record.add_scan(scope, table, due);
+        return ok();
+    }
+    if (partition_columns > key.size()) return fail(Errc::malformed, "a cell removal lacks a part of its key");
     sync::RowKey row;
     // No cluster has a row with such a key.
-    if (!cql::append_partition_key(std::span(key).first(partition_columns), row.partition)) return;
+    if (!cql::append_partition_key(std::span(key).first(partition_columns), row.partition)) return ok();
     row.token = cql::murmur3_token(row.partition);
     for (const auto column : std::span(key).subspan(partition_columns)) row.clustering.push_back(copy_of(column));
     record.add_row(scope, table, std::move(row), due);
+    return ok();
 }
 
 }  // namespace
@@ -130,13 +149,22 @@ void note_cell_removals(ShardServices& shard, const ClientRequest& request) {
     }
 }
 
-void report_cell_removals(ShardServices& shard) {
-    auto& noted = shard.stats().cell_removals;
-    if (noted.empty()) return;
+Status take_cell_removals(BytesView noted, sync::CellRemovals& record) {
     // A write below a quorum needs a moment to reach the other replicas.
     constexpr std::int64_t kSettled = 2;
     const auto now = Shard::here().clock().wall_micros() / 1'000'000 + kSettled;
-    for (Reader in(noted); !in.done();) take_removal(in, *shard.context().cell_removals, now);
+    for (Reader in(noted); !in.done();) {
+        TRY(take_removal(in, record, now));
+    }
+    return ok();
+}
+
+void report_cell_removals(ShardServices& shard) {
+    auto& noted = shard.stats().cell_removals;
+    // A follower's go to the leader: see ShareUse.
+    if (noted.empty() || (shard.fleet() && !shard.fleet()->leads)) return;
+    const auto taken = take_cell_removals(noted, *shard.context().cell_removals);
+    ASSERT(taken.has_value());
     noted.clear();
 }
 

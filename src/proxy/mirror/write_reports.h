@@ -18,6 +18,8 @@ void report_inserted_rows(ShardServices& shard, const ClientRequest& request);
 void note_cell_removals(ShardServices& shard, const ClientRequest& request);
 /// Moves that buffer to sync::CellRemovals. It takes a lock, so no request calls it.
 void report_cell_removals(ShardServices& shard);
+/// The same for the buffer of a follower.
+Status take_cell_removals(BytesView noted, sync::CellRemovals& record);
 
 /// Records that the shadow has refused a statement which the primary executed. `kind` is `refused` or `forbidden`.
 void report_shadow_refusal(ShardServices& shard, const ClientRequest& request, routing::Side shadow,

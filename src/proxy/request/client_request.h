@@ -64,6 +64,9 @@ struct ClientRequest {
         bool is_mirrored = false;     ///< it is a write in a shadowed phase, and has been dispatched
         bool needs_lease = false;     ///< only the leader of the fleet may serve it
         bool outlives_lease = false;  ///< its follow-up lets it end under the next leader
+        bool is_shared = false;       ///< a follower serves it under its Share
+        bool needs_leader = false;    ///< a follower has to forward it, whatever its Share allows
+        bool is_drawn = false;        ///< see kDrawnRead
         bool meets_repair = false;    ///< it has passed an expired hold of its partition
         bool is_backdated = false;    ///< see is_backdated(); set for a mirrored write
     };

@@ -7,13 +7,14 @@
 #include "cql/protocol/response_peeks.h"
 #include "fleet/rules.h"
 #include "proxy/request/request_rules.h"
+#include "proxy/request/shared_route.h"
 #include "proxy/request/write_record.h"
 
 namespace penumbra::proxy {
 
 using cluster::Applied;
 
-FleetRoute route_in_fleet(ShardServices& shard, const ClientRequest& request) {
+FleetRoute route_in_fleet(ShardServices& shard, const ClientRequest& request, const Phases& phases) {
     using To = FleetRoute::To;
     // Prepared ids are the same at every proxy, so each proxy asks the clusters itself.
     if (request.is_prepare()) return {To::here};
@@ -38,12 +39,19 @@ FleetRoute route_in_fleet(ShardServices& shard, const ClientRequest& request) {
         return {To::leader};
     }
     if (request.client->is_forwarding()) return {To::next_proxy, kNotTheLeader};
+    const bool needs_both = phases.size() != 1 || (request.parameters.paging_state && needs_split(request, phases));
+    if (!part.leads && !is_closed && !needs_both && standing.is_member(now) && may_serve_shared(shard, request, now))
+        return {To::here_with_share};
     return {To::leader};
 }
 
 bool accept_forwarded(const ShardServices& shard, ClientRequest& request) {
     request.client->note_forwarding();
-    const auto mark = take_mark(request.frame);
+    auto mark = take_mark(request.frame);
+    if (mark) {
+        request.flags.is_drawn = (mark->round & kDrawnRead) != 0;
+        mark->round &= ~kDrawnRead;
+    }
     request.view = cql::view_frame(request.frame, cql::Direction::request).value();
     const auto& part = shard.fleet();
     return mark && part && part->leads && part->standing->accepts(*mark);
@@ -54,8 +62,9 @@ bool may_prepare_on_leader(ShardServices& shard, const ClientRequest& request) {
            shard.leader().pool() != nullptr;
 }
 
-void Forwarder::send() {
+void Forwarder::send(bool may_be_applied) {
     if (state_.serial != request_.serial) state_ = {.serial = request_.serial};
+    state_.may_be_applied |= may_be_applied;
     state_.is_active = true;
     submit();
 }
@@ -84,26 +93,34 @@ void Forwarder::write_to(Bytes& out, std::int16_t stream) {
     if (request_.timestamp) edit.add_timestamp(request_.parameters, *request_.timestamp);
     const auto at = out.size();
     edit.append_to(out);
-    add_mark(out, at, shard_.fleet()->standing->mark());
+    auto mark = shard_.fleet()->standing->mark();
+    // A leader that gives no share may not know the bit.
+    if (request_.flags.is_drawn && shard_.share().holds(lease_clock())) mark.round |= kDrawnRead;
+    add_mark(out, at, mark);
 }
 
 void Forwarder::on_reply(const cql::FrameView& frame) {
     const auto statement = std::exchange(state_.preparing, nullptr);
     const bool is_error = frame.header.opcode == cql::Opcode::error;
-    if (is_error) {
-        // That proxy no longer leads, or its cluster's node is starting. Nothing was executed.
+    const auto has_code = [&](cql::ErrorCode wanted) {
         const auto code = cql::peek_error_code(frame);
-        if (code && code.value() == cql::ErrorCode::is_bootstrapping) return wait();
-    }
+        return code && code.value() == wanted;
+    };
+    // That proxy no longer leads, or its cluster's node is starting. Nothing was executed.
+    if (is_error && has_code(cql::ErrorCode::is_bootstrapping)) return wait();
+    if (statement && !is_error) return submit();
+    if (!statement && is_error && cql::is_unprepared(frame) && prepare_missing(frame)) return;
+    if (is_error && state_.may_be_applied && request_.is_write() && !has_code(cql::ErrorCode::write_timeout) &&
+        !has_code(cql::ErrorCode::write_failure))
+        return end_with(Error(Errc::timeout, "the write failed at its second attempt"), Applied::unknown);
     if (statement) {
-        if (!is_error) return submit();
         // The client's own PREPARE will get the reason.
         response_.ask_to_prepare(*statement->text);
     } else {
-        if (is_error && cql::is_unprepared(frame) && prepare_missing(frame)) return;
+        if (!is_error && routing::is_shadowed(request_.phase)) note_shown(shard_, request_);
         response_.relay(frame);
     }
-    end();
+    end(!is_error);
 }
 
 bool Forwarder::prepare_missing(const cql::FrameView& frame) {
@@ -167,9 +184,8 @@ void Forwarder::on_no_leader() {
 void Forwarder::give_up(std::string_view why) {
     const bool was_sent = is_pending() && !state_.preparing;
     if (was_sent || state_.may_be_applied) return end_with(Error(Errc::timeout, std::string(why)), Applied::unknown);
-    deactivate();
     response_.redirect(why);
-    listener_.finish();
+    end();
 }
 
 void Forwarder::deactivate() {
@@ -183,9 +199,9 @@ void Forwarder::end_with(const Error& error, Applied applied) {
     end();
 }
 
-void Forwarder::end() {
+void Forwarder::end(bool is_result) {
     deactivate();
-    listener_.finish();
+    listener_.on_leader_end(is_result);
 }
 
 }  // namespace penumbra::proxy

@@ -15,6 +15,7 @@ struct FleetRoute {
     enum class To : std::uint8_t {
         here,
         here_with_lease,  ///< the response is valid only while this proxy leads
+        here_with_share,  ///< see Share
         leader,
         next_proxy,  ///< the driver has to ask another one
     };
@@ -22,7 +23,8 @@ struct FleetRoute {
     std::string_view why = {};  ///< for `next_proxy`
 };
 /// Requires a fleet. On the leader, the first write to a scope requests its announcement: see WrittenScopes.
-FleetRoute route_in_fleet(ShardServices& shard, const ClientRequest& request);
+/// A write needs its timestamp.
+FleetRoute route_in_fleet(ShardServices& shard, const ClientRequest& request, const Phases& phases);
 
 /// Removes the mark from a request that another proxy has forwarded. Returns false if this proxy must not serve it.
 bool accept_forwarded(const ShardServices& shard, ClientRequest& request);
@@ -39,8 +41,8 @@ class Forwarder final : public cluster::Request, public LeaderLink::Waiter {
       public:
         /// The request has waited for a leader, and has to be routed again.
         virtual void start() = 0;
-        /// The client has its response.
-        virtual void finish() = 0;
+        /// The client has its response. `is_result`: the leader has executed the request.
+        virtual void on_leader_end(bool is_result) = 0;
 
       protected:
         ~Listener() = default;
@@ -49,8 +51,9 @@ class Forwarder final : public cluster::Request, public LeaderLink::Waiter {
     Forwarder(ShardServices& shard, const ClientRequest& request, ResponseWriter& response, Listener& listener)
         : shard_(shard), request_(request), response_(response), listener_(listener) {}
 
-    /// May be called again for the same request after Listener::start().
-    void send();
+    /// May be called again for the same request after Listener::start(). After a write that `may_be_applied`, the
+    /// client gets a timeout in place of a refusal.
+    void send(bool may_be_applied = false);
     /// True while the request is at the leader or waits for one.
     bool is_active() const { return state_.is_active; }
     void on_new_leader();
@@ -64,7 +67,7 @@ class Forwarder final : public cluster::Request, public LeaderLink::Waiter {
         std::size_t prepares = 0;
         std::optional<SteadyTime> waits_until = {};
         bool is_active = false;
-        bool may_be_applied = false;  ///< a lost leader may have executed the request
+        bool may_be_applied = false;  ///< this proxy or a lost leader may have executed the request
     };
 
     void write_to(Bytes& out, std::int16_t stream) override;
@@ -81,7 +84,7 @@ class Forwarder final : public cluster::Request, public LeaderLink::Waiter {
     void wait();
     void deactivate();
     void end_with(const Error& error, cluster::Applied applied);
-    void end();
+    void end(bool is_result = false);
 
     ShardServices& shard_;
     const ClientRequest& request_;

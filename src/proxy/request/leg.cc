@@ -8,6 +8,7 @@
 
 #include "base/inject.h"
 #include "cql/protocol/response_peeks.h"
+#include "fleet/rules.h"
 #include "proxy/request/repeatable.h"
 #include "proxy/request/request_encoder.h"
 #include "proxy/request/request_rules.h"
@@ -56,6 +57,11 @@ void Leg::submit(const Endpoint* node) {
     if (request_.flags.needs_lease && request_.is_write() && !shard_.fleet()->standing->leads() &&
         !INJECT("proxy.write_without_lease")) [[unlikely]] {
         const Error error(Errc::unavailable, "the fleet may have a new leader");
+        return end(LegOutcome::refused, nullptr, &error);
+    }
+    if (request_.flags.is_shared && request_.is_write() &&
+        !fleet::holds(fleet::Rule::share_holds, shard_.share().holds(lease_clock()))) [[unlikely]] {
+        const Error error(Errc::unavailable, "this proxy has not heard from the leader of its fleet");
         return end(LegOutcome::refused, nullptr, &error);
     }
     // The client has got its timeout, and may have truncated or dropped a table since.

@@ -47,10 +47,24 @@ MergeStep after_failure(const MergeState& write) {
     return write.answered ? MergeStep::finish : MergeStep::tell_of_primary;
 }
 
+MergeStep on_follower(const MergeState& write) {
+    const bool is_applied = write.primary == LegOutcome::ok;
+    if (write.shadow == LegOutcome::pending) {
+        if (!is_applied || write.waits_for_shadow) return MergeStep::wait;
+        return write.grace_ended ? MergeStep::ask_leader : MergeStep::wait_for_grace;
+    }
+    const bool is_on_both = is_applied && write.shadow == LegOutcome::ok;
+    const bool is_nowhere = write.primary == LegOutcome::refused && write.has_response &&
+                            (write.shadow == LegOutcome::unused || write.shadow == LegOutcome::refused);
+    if (!is_on_both && !is_nowhere) return MergeStep::ask_leader;
+    if (write.answered) return MergeStep::finish;
+    return is_on_both ? MergeStep::acknowledge : MergeStep::tell_of_primary;
+}
+
 }  // namespace
 
 ENUM_NAMES(MergeStep, wait, wait_for_grace, send_to_shadow, owe_write, owe_rows, owe_to_both, acknowledge,
-           tell_of_primary, tell_of_shadow, tell_of_journal, finish);
+           tell_of_primary, tell_of_shadow, tell_of_journal, ask_leader, finish);
 std::string_view to_string(MergeStep step) {
     return enum_name(step, "?");
 }
@@ -61,10 +75,10 @@ MergeStep next_step(const MergeState& write) {
         case LegOutcome::pending:
             return MergeStep::wait;
         case LegOutcome::ok:
-            return after_success(write);
+            return write.is_shared ? on_follower(write) : after_success(write);
         case LegOutcome::refused:
         case LegOutcome::unknown:
-            return after_failure(write);
+            return write.is_shared ? on_follower(write) : after_failure(write);
     }
     return MergeStep::wait;
 }

@@ -32,6 +32,8 @@ struct MergeState {
     bool is_refused_for_good = false;  ///< the client will take it that the write has no effect
     bool is_logged = false;            ///< a part of a batch that the replay completes on both clusters
     bool follows_primary = false;      ///< see ShadowWrite::follows_primary()
+    bool is_shared = false;            ///< a follower serves it, and only the leader's journal is replayed
+    bool has_response = true;          ///< the primary's outcome is its own word
 };
 
 enum class MergeStep : std::uint8_t {
@@ -45,6 +47,7 @@ enum class MergeStep : std::uint8_t {
     tell_of_primary,  ///< that it did not take the write, or did not say
     tell_of_shadow,   ///< that it did not take the write, though the primary did
     tell_of_journal,  ///< neither the shadow nor the disk has it: to acknowledge it would be to lie
+    ask_leader,       ///< it executes the write again, at the same timestamp
     finish,
 };
 std::string_view to_string(MergeStep step);

@@ -77,23 +77,14 @@ void report_json_statics(ShardServices& shard, const ClientRequest& request) {
 }
 
 /// Takes the lock of the shared set only for what this shard has not reported within the last hour.
-void report_observations(ShardServices& shard, std::span<const sync::Observation> observations) {
-    if (observations.empty()) return;
+void report_observation(ShardServices& shard, const sync::Observation& observation) {
     auto& observed = shard.stats().observed;
     const auto now = Shard::here().clock().wall_micros();
-    for (const auto& observation : observations) {
-        if (observed.size() > capacities().observations_per_kind) observed.clear();
-        auto& reported = observed[observation];
-        if (now - reported < sync::Observations::kResolution) continue;
-        reported = now;
-        shard.context().observations->add(observation, now);
-    }
-}
-
-bool has_ttl(const TtlObservation& statement, const cql::ValuesView& values) {
-    if (!statement.ttl) return true;
-    const auto seconds = statement.ttl->in(values);
-    return seconds && std::ranges::any_of(*seconds, [](auto byte) { return byte != 0; });
+    if (observed.size() > capacities().observations_per_kind) observed.clear();
+    auto& reported = observed[observation];
+    if (now - reported < sync::Observations::kResolution) return;
+    reported = now;
+    shard.context().observations->add(observation, now);
 }
 
 /// The age of a timestamp in seconds, rounded up to a power of two. 0 if a wrong clock explains it.
@@ -181,18 +172,13 @@ void report_executed(ShardServices& shard, const ClientRequest& request) {
         if (request.traits.binds_json) [[unlikely]]
             report_json_statics(shard, request);
     }
-    if (request.traits.has_observations) [[unlikely]] {
-        const auto is_null = [](const cql::BoundValue& bound) { return bound.value.is_null(); };
-        for (const auto& piece : request.pieces) {
-            report_observations(shard, piece.plan->observations);
-            const auto& of_null = piece.plan->observations_of_null;
-            if (!of_null.empty() && std::any_of(piece.values.begin(), piece.values.end(), is_null))
-                report_observations(shard, of_null);
-            for (const auto& one : piece.plan->observations_of_ttl) {
-                if (has_ttl(one, piece.values)) report_observations(shard, std::span(&one.observation, 1));
-            }
-        }
-    }
+    for_each_observation(request, [&shard](const sync::Observation& one) { report_observation(shard, one); });
+}
+
+bool has_ttl(const TtlObservation& statement, const cql::ValuesView& values) {
+    if (!statement.ttl) return true;
+    const auto seconds = statement.ttl->in(values);
+    return seconds && std::ranges::any_of(*seconds, [](auto byte) { return byte != 0; });
 }
 
 }  // namespace penumbra::proxy

@@ -1,5 +1,7 @@
 #pragma once
 
+#include <algorithm>
+
 #include "proxy/request/client_request.h"
 #include "proxy/shard/shard_services.h"
 
@@ -17,5 +19,24 @@ void report_executed(ShardServices& shard, const ClientRequest& request);
 void report_client_clock(ShardServices& shard, const ClientRequest& request);
 /// The wall clock when the request arrived.
 std::int64_t arrival_micros(const ClientRequest& request, const ShardServices& shard);
+
+bool has_ttl(const TtlObservation& statement, const cql::ValuesView& values);
+
+/// Visits the observations of the request's plans that its values make true.
+template <class Visit>
+void for_each_observation(const ClientRequest& request, Visit visit) {
+    if (!request.traits.has_observations) [[likely]]
+        return;
+    const auto is_null = [](const cql::BoundValue& bound) { return bound.value.is_null(); };
+    for (const auto& piece : request.pieces) {
+        std::ranges::for_each(piece.plan->observations, visit);
+        const auto& of_null = piece.plan->observations_of_null;
+        if (!of_null.empty() && std::any_of(piece.values.begin(), piece.values.end(), is_null))
+            std::ranges::for_each(of_null, visit);
+        for (const auto& one : piece.plan->observations_of_ttl) {
+            if (has_ttl(one, piece.values)) visit(one.observation);
+        }
+    }
+}
 
 }  // namespace penumbra::proxy

@@ -169,7 +169,9 @@ void ResponseWriter::redirect(std::string_view why) {
 void ResponseWriter::relay(const cql::FrameView& frame) {
     mark_answered();
     shard_.stats().served.forwarded();
+    ++shard_.counters().relayed;
     if (frame.header.opcode == cql::Opcode::error) {
+        ++shard_.counters().relayed_errors;
         ++shard_.counters().errors;
     } else if (request_.is_prepare()) {
         if (const auto result = cql::decode_prepared(frame)) register_statement(result.value());

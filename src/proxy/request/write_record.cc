@@ -1,6 +1,7 @@
 #include "proxy/request/write_record.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "base/inject.h"
 
@@ -23,6 +24,20 @@ void for_each_table(const ClientRequest& request, Visit visit) {
     }
 }
 
+/// Calls `visit` with the table and token of each partition. cql::kMinToken stands for an unknown one.
+template <class Visit>
+void for_each_partition(ShardServices& shard, const ClientRequest& request, Visit visit) {
+    std::optional<std::pair<sync::TableKey, std::int64_t>> last;
+    for_each_table(request, [&](sync::TableKey table, const PlanPart* part, const Piece& piece) {
+        const bool is_first = &piece == &request.pieces.front() && part == piece.plan->parts.data();
+        const auto token = part == nullptr ? std::nullopt
+                           : is_first      ? request.token
+                                           : token_of(*part, piece.values, shard.scratch());
+        const std::pair partition(table, token.value_or(cql::kMinToken).value());
+        if (std::exchange(last, partition) != partition) visit(table, partition.second);
+    });
+}
+
 }  // namespace
 
 bool may_write_tables(ShardServices& shard, const ClientRequest& request) {
@@ -39,15 +54,9 @@ void WriteRecord::begin(ShardServices& shard, const ClientRequest& request) {
     if (!is_recorded(shard, request)) return;
     storage::RecordedWrite write{.at = shard.context().recent_writes->moment_of(Shard::here().now()),
                                  .state = State::open};
-    for_each_table(request, [&](sync::TableKey table, const PlanPart* part, const Piece& piece) {
-        const bool is_first = &piece == &request.pieces.front() && part == piece.plan->parts.data();
-        const auto token = part == nullptr ? std::nullopt
-                           : is_first      ? request.token
-                                           : token_of(*part, piece.values, shard.scratch());
-        const auto place = token.value_or(cql::kMinToken).value();
-        if (has_begun() && write.table == table.value() && write.token == place) return;
+    for_each_partition(shard, request, [&](sync::TableKey table, std::int64_t token) {
         write.table = table.value();
-        write.token = place;
+        write.token = token;
         for (const auto scope : request.scopes) {
             write.scope = scope.value();
             places_.push_back(shard.write_ring()->add(write));
@@ -66,6 +75,21 @@ void WriteRecord::end(ShardServices& shard, const ClientRequest& request, std::u
         for (const auto place : places_) shard.write_ring()->end(place, now, sides, state);
     }
     places_.clear();
+}
+
+void add_shared_writes(ShardServices& shard, const ClientRequest& request, SteadyTime began,
+                       std::vector<SharedWrite>& out) {
+    for_each_partition(shard, request, [&](sync::TableKey table, std::int64_t token) {
+        out.push_back({request.scopes.front(), table, token, began});
+    });
+}
+
+void end_shared_write(ShardServices& shard, const ClientRequest& request, SteadyTime began, ShardShare::End how) {
+    // The turn of the loop may have begun before the journal stored the follow-up.
+    const auto now = how == ShardShare::End::follow_up ? Shard::here().clock().now() : SteadyTime();
+    for_each_partition(shard, request, [&](sync::TableKey table, std::int64_t token) {
+        shard.share().end({request.scopes.front(), table, token, began}, how, now);
+    });
 }
 
 }  // namespace penumbra::proxy

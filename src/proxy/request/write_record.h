@@ -28,4 +28,9 @@ class WriteRecord {
     boost::container::small_vector<storage::WriteRing::Place, 4> places_;
 };
 
+/// A follower reports the partitions of a write to the leader instead: see ShareUse.
+void add_shared_writes(ShardServices& shard, const ClientRequest& request, SteadyTime began,
+                       std::vector<SharedWrite>& out);
+void end_shared_write(ShardServices& shard, const ClientRequest& request, SteadyTime began, ShardShare::End how);
+
 }  // namespace penumbra::proxy

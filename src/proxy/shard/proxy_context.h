@@ -8,6 +8,7 @@
 #include "cluster/cluster.h"
 #include "cql/ddl/translate.h"
 #include "journal/journal.h"
+#include "proxy/forward/followers.h"
 #include "proxy/plan/prepared.h"
 #include "proxy/shard/abandoned_writes.h"
 #include "proxy/shard/list_writes.h"
@@ -93,6 +94,9 @@ struct ProxyContext {
     /// there is no fleet.
     std::function<void(routing::ScopeId)> announce_table = {};
     sync::LiveTraffic* live = nullptr;  ///< all shards of this proxy
+    Followers* followers = nullptr;     ///< null where there is no fleet
+    /// A follower asks for a Share with this scope or table. Any shard; empty where there is no fleet.
+    std::function<void(routing::ScopeId)> want_share = {};
     /// What another proxy of the fleet says to this one: the body of an OPTIONS that is marked as forwarded. Called on
     /// any shard; empty where there is no fleet.
     std::function<void(std::string)> on_message = {};

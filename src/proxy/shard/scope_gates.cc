@@ -21,4 +21,8 @@ void ScopeGates::add_failures(std::map<routing::ScopeId, ScopeErrors>& sum) cons
     }
 }
 
+void ScopeGates::add_outcomes(std::map<routing::ScopeId, ScopeOutcomes>& sum, Nanos slow_after) {
+    for (auto& [scope, gate] : gates_) gate.add_outcomes(sum[scope], slow_after);
+}
+
 }  // namespace penumbra::proxy

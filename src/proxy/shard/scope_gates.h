@@ -19,6 +19,8 @@ class ScopeGates {
     }
     /// Leaves out the scopes without errors.
     void add_failures(std::map<routing::ScopeId, ScopeErrors>& sum) const;
+    /// See DataPlane::outcomes().
+    void add_outcomes(std::map<routing::ScopeId, ScopeOutcomes>& sum, Nanos slow_after);
 
   private:
     ScopeGate& find_or_add(routing::ScopeId scope);

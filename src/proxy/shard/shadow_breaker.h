@@ -40,6 +40,8 @@ class ShadowBreaker {
         probing_ = true;
         return true;
     }
+    /// What allows() would return.
+    bool would_allow(SteadyTime now) const { return state_ == State::closed || (now >= open_until_ && !probing_); }
     /// The cluster answered, whatever it thinks of the statement.
     void answered() {
         failures_ = 0;

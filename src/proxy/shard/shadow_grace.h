@@ -16,7 +16,12 @@ class ShadowGrace {
     /// After this time without an append, writes go to the journal at once, which measures the disk again.
     static constexpr Nanos kMeasureEvery = Millis(100);
 
+    /// A follower's write goes to the leader afterwards, which costs far more than an append.
+    static constexpr Nanos kOfFollower = Millis(20);
+
+    void set_follower(bool is_follower) { is_follower_ = is_follower; }
     Nanos at(SteadyTime now) const {
+        if (is_follower_) return kOfFollower;
         return miss_rate_ <= kMostMisses && now < measured_at_ + kMeasureEvery ? append_time_ : Nanos(0);
     }
 
@@ -38,6 +43,7 @@ class ShadowGrace {
     Nanos append_time_{0};
     SteadyTime measured_at_;
     double miss_rate_ = 1;
+    bool is_follower_ = false;
 };
 
 }  // namespace penumbra::proxy

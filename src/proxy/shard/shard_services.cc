@@ -96,6 +96,7 @@ std::optional<ShownNames> ShardServices::shown_names(routing::Side side) const {
 
 void ShardServices::set_fleet(FleetPart part) {
     if (fleet_ && fleet_->term != part.term) written_ = {};
+    deadlines_.grace().set_follower(!part.leads);
     fleet_ = std::move(part);
 }
 

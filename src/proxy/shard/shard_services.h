@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "cql/protocol/frame_edit.h"
 #include "proxy/forward/leader_link.h"
+#include "proxy/forward/share.h"
 #include "proxy/plan/text_cache.h"
 #include "proxy/shard/deadlines.h"
 #include "proxy/shard/login_generations.h"
@@ -100,6 +101,7 @@ class ShardServices {
     LeaderLink& leader();
     bool has_leader_link() const { return leader_ != nullptr; }
     WrittenScopes& written_scopes() { return written_; }
+    ShardShare& share() { return share_; }
     /// Whether these scopes or tables are announced, so that a shadowed write may be sent to them.
     bool may_write(std::span<const routing::ScopeId> scopes);
     /// Null without ProxyContext::recent_writes.
@@ -109,7 +111,7 @@ class ShardServices {
     Statements& statements() { return statements_; }
     TextCache& texts() { return texts_; }
     ScopeGate& gate(routing::ScopeId scope) { return gates_.of(scope); }
-    const ScopeGates& gates() const { return gates_; }
+    ScopeGates& gates() { return gates_; }
     Deadlines& deadlines() { return deadlines_; }
     Speculation& speculation() { return speculation_; }
     WritePatience& write_patience() { return write_patience_; }
@@ -140,6 +142,7 @@ class ShardServices {
     storage::WriteRing* const write_ring_;
     std::optional<FleetPart> fleet_;
     WrittenScopes written_;
+    ShardShare share_;
     cluster::Pool* pools_[2];
     std::unique_ptr<cluster::Session> sessions_[2];
     std::unique_ptr<LeaderLink> leader_;

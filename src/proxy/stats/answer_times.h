@@ -1,5 +1,6 @@
 #pragma once
 
+#include <array>
 #include <deque>
 #include <mutex>
 
@@ -25,7 +26,19 @@ class AnswerTimes {
         const std::lock_guard lock(mutex_);
         return shards_.emplace_back();
     }
+    /// For the leader of a fleet.
+    void set_of_followers(const std::array<metrics::HistogramSnapshot, 2>& times) {
+        const std::lock_guard lock(mutex_);
+        of_followers_ = times;
+    }
     metrics::HistogramSnapshot sum(routing::Side side) const {
+        auto all = own_sum(side);
+        const std::lock_guard lock(mutex_);
+        all.add(of_followers_[static_cast<std::size_t>(side)]);
+        return all;
+    }
+    /// Without the followers.
+    metrics::HistogramSnapshot own_sum(routing::Side side) const {
         const std::lock_guard lock(mutex_);
         metrics::HistogramSnapshot sum;
         for (const auto& shard : shards_) sum.add(shard.sides_[static_cast<std::size_t>(side)].snapshot());
@@ -35,6 +48,7 @@ class AnswerTimes {
   private:
     mutable std::mutex mutex_;  // of the list: shards do not take it when they record
     std::deque<OfShard> shards_;
+    std::array<metrics::HistogramSnapshot, 2> of_followers_;
 };
 
 }  // namespace penumbra::proxy

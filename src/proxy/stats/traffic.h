@@ -26,6 +26,8 @@ struct Traffic {
     std::uint64_t second_attempts = 0;      ///< requests that also went to another node
     std::uint64_t second_attempts_won = 0;  ///< of those: the later attempt succeeded
     std::uint64_t node_stalls = 0;          ///< see cluster::Pool::stalls()
+    std::uint64_t relayed = 0;              ///< requests that the leader of the fleet has answered
+    std::uint64_t relayed_errors = 0;
 };
 
 /// What the clients of one scope have got since the process began.
@@ -34,6 +36,15 @@ struct ScopeOutcomes {
     std::uint64_t slow = 0;
     std::uint64_t failures = 0;  ///< timeouts and other errors that are not the client's fault
     std::uint64_t refusals = 0;  ///< invalid, unauthorized, or a syntax error
+
+    bool operator==(const ScopeOutcomes&) const = default;
+    ScopeOutcomes& operator+=(const ScopeOutcomes& more) {
+        answers += more.answers;
+        slow += more.slow;
+        failures += more.failures;
+        refusals += more.refusals;
+        return *this;
+    }
 };
 
 /// The errors of ScopeOutcomes.

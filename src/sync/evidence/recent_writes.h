@@ -58,6 +58,8 @@ class RecentWrites {
     WrittenTables& tables() { return tables_; }
 
     // The control shard.
+    /// The last ring, which only a fleet has.
+    storage::WriteRing& ring_of_followers() { return memory_->rings().back(); }
     /// The cluster may be losing writes. Copies them out of the rings, where later writes would replace them.
     const UnsyncedWrites& retain(routing::Side side);
     const UnsyncedWrites& retained(routing::Side side) const { return of(side).unsynced; }

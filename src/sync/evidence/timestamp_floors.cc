@@ -40,6 +40,7 @@ void TimestampFloors::recall(std::int64_t now) {
         for (const auto& [observation, latest] : observations_->of_table(Observation::stray_on(side), {}, {})) {
             lift(strays.of_all, latest, now);
             lift(strays.latest, latest, now);
+            lift(highest_, latest, now);
         }
     }
 }
@@ -75,6 +76,11 @@ std::int64_t TimestampFloors::lead(std::int64_t now) const {
 void TimestampFloors::raise(std::optional<cql::Token> token, std::int64_t timestamp, std::int64_t now) {
     timestamp = std::min(timestamp, now + kHighestFloor);
     lift(token ? floors_[slot(*token)] : of_all_, timestamp, now);
+    lift(highest_, timestamp, now);
+}
+
+std::int64_t TimestampFloors::highest(std::int64_t shadow_since, std::int64_t now) const {
+    return std::max(floor_in(highest_, now), std::max(shadow_since, floor_in(began_at_, now)) + lead(now));
 }
 
 bool TimestampFloors::is_below(std::optional<cql::Token> token, std::int64_t timestamp, std::int64_t shadow_since,
@@ -89,6 +95,7 @@ void TimestampFloors::add_stray(routing::Side side, cql::Token token, std::int64
     auto& strays = strays_[static_cast<std::size_t>(side)];
     lift(strays.slots[slot(token)], timestamp, now);
     lift(strays.latest, timestamp, now);
+    lift(highest_, timestamp, now);
     if (timestamp <= floor_in(strays.observed, now)) return;
     lift(strays.observed, timestamp + kSecond, now);
     observations_->add({Observation::stray_on(side), {}, {}}, timestamp + kSecond);

@@ -50,6 +50,8 @@ class TimestampFloors {
     /// counts. A copy knows no tombstones from before `shadow_since`, and a clock that is ahead has dated them later.
     bool is_below(std::optional<cql::Token> token, std::int64_t timestamp, std::int64_t shadow_since,
                   std::int64_t now) const;
+    /// A write with a later timestamp is below no floor and no stray.
+    std::int64_t highest(std::int64_t shadow_since, std::int64_t now) const;
 
     void add_stray(routing::Side side, cql::Token token, std::int64_t timestamp, std::int64_t now);
     /// If this is false, is_below_stray() is false for every write.
@@ -79,6 +81,7 @@ class TimestampFloors {
     std::array<std::atomic<std::int64_t>, 2> leads_{};
     std::atomic<std::int64_t> began_at_{0};
     std::atomic<std::int64_t> of_all_{0};
+    std::atomic<std::int64_t> highest_{0};
     Slots floors_{};
     std::array<Strays, 2> strays_;
 };

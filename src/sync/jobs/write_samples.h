@@ -54,6 +54,12 @@ class WriteSamples {
     /// Lets the request path skip differs().
     bool any_differs() const { return newest_differing_.load(std::memory_order_relaxed) != nullptr; }
     void mark_differing(std::uint64_t shape);
+    std::vector<std::uint64_t> differing() const {
+        std::vector<std::uint64_t> shapes;
+        for (const auto* one = newest_differing_.load(); one != nullptr; one = one->previous)
+            shapes.push_back(one->shape);
+        return shapes;
+    }
     /// Returns when the samples that were added before the call have been compared, or at the deadline.
     Task<void> await_compared(Deadline by, StopSignal* stop = nullptr);
 

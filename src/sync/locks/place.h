@@ -31,6 +31,8 @@ class Place {
     Place(std::string keyspace, std::string table)
         : keyspace_(std::move(keyspace)), table_(std::move(table)), is_whole_table_(true) {}
 
+    const std::string& keyspace() const { return keyspace_; }
+    const std::string& table() const { return table_; }
     bool is_of(std::string_view keyspace, std::string_view table) const {
         return table_ == table && keyspace_ == keyspace;
     }

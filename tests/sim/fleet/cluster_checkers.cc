@@ -32,17 +32,21 @@ void ClusterCheckers::check_write(routing::Side side, const Change& change) {
     const auto found = traffic_.requests().writes.find(change.statement);
     if (found == traffic_.requests().writes.end()) return;
     auto& write = found->second;
-    if (!write.arrived) write.arrived = elapsed();
     const auto proxy = network::origin_of(change.client).value().process.host();
+    if (!write.arrived) {
+        write.arrived = elapsed();
+        write.sender = proxy;
+    }
     const auto violate = [&](const char* kind) {
         history_.violate(
             {kind, fmt::format("{} reaches the {} from {} after {} ms, in {}", change.statement, to_string(side),
                                proxy.name(), (elapsed() - write.began) / Millis(1), to_string(stored_.phase()))});
     };
     if (elapsed() > write.began + kLatestWrite) violate("late_write");
-    if (!write.is_moving) return;
+    // A follower sends a plain write itself. `unequal_switch` and `wrong_read` judge those.
+    if (!write.is_moving || !write.is_conditional) return;
     if (is_shadowed(stored_.phase()) && !leases_.could_lead(proxy, write.began)) violate("write_past_leader");
-    if (write.is_conditional && side != primary_of(stored_.phase())) violate("wrong_primary");
+    if (side != primary_of(stored_.phase())) violate("wrong_primary");
 }
 
 void ClusterCheckers::check_equal() {

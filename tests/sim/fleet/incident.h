@@ -18,10 +18,11 @@ using Incidents = std::vector<Incident>;
 Incidents lease_incidents();
 Incidents phase_incidents();
 Incidents write_incidents();
+Incidents share_incidents();
 
 inline Incidents all_incidents() {
     Incidents all;
-    for (const auto& some : {lease_incidents(), phase_incidents(), write_incidents()})
+    for (const auto& some : {lease_incidents(), phase_incidents(), write_incidents(), share_incidents()})
         all.insert(all.end(), some.begin(), some.end());
     return all;
 }

@@ -68,6 +68,13 @@ bool Row::insert(std::size_t proxy) {
                  value);
 }
 
+bool Row::insert_hidden(std::size_t proxy) {
+    take_turn();
+    const auto text = fmt::format(
+        "INSERT INTO shop.cells (tenant_id, id, n) VALUES ('{}', {}, -1) USING TIMESTAMP 1000", tenant_, id_);
+    return send(proxy, text).has_value();
+}
+
 bool Row::erase(std::size_t proxy) {
     return write(proxy, fmt::format("DELETE FROM shop.cells WHERE {} IF n != -{}", where_, ++writes_), 0);
 }
@@ -75,6 +82,7 @@ bool Row::erase(std::size_t proxy) {
 bool Row::write(std::size_t proxy, const std::string& text, int value) {
     take_turn();
     const auto& sent = requests_.writes.emplace(text, SentWrite{elapsed(), is_moving(), value == 0}).first->second;
+    last_write_ = &sent;
     const auto result = send(proxy, text);
     if (result) {
         may_read_ = {value};

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "sim/application/client.h"
+#include "sim/os/simulation.h"
 #include "sim/world/history.h"
 #include "sim/world/site.h"
 
@@ -28,6 +29,7 @@ struct SentWrite {
     bool is_moving;  ///< of kMovingTenant
     bool is_conditional;
     std::optional<Nanos> arrived = {};  ///< at the first cluster
+    std::optional<Host> sender = {};    ///< the proxy from which it arrived there
 };
 
 /// What all rows have sent.
@@ -47,12 +49,17 @@ class Row {
     /// Each takes the number of a proxy, and returns false after an error.
     bool read(std::size_t proxy);
     bool insert(std::size_t proxy);
+    /// An INSERT with a timestamp that is older than every other write of the row, so it has no effect.
+    bool insert_hidden(std::size_t proxy);
     /// A conditional DELETE whose condition is always true. Only the primary gets its text.
     bool erase(std::size_t proxy);
     /// Stands for a DELETE that reached the primary alone, because its proxy died.
     void erase_on(rounds::Site& primary);
 
     bool is_moving() const { return tenant_ == kMovingTenant; }
+    bool is_free() const { return elapsed() >= free_at_; }
+    /// The proxy that sent the last write to the clusters.
+    std::optional<Host> last_sender() const { return last_write_ != nullptr ? last_write_->sender : std::nullopt; }
     const std::string& name() const { return name_; }
     /// The value on one cluster. 0 is a row that does not exist.
     int value_on(rounds::Site& site) const;
@@ -72,6 +79,7 @@ class Row {
     std::deque<rounds::Client> clients_;  ///< one for each proxy
     std::set<int> may_read_{0};
     int writes_ = 0;
+    const SentWrite* last_write_ = nullptr;
     Nanos free_at_{};
 };
 

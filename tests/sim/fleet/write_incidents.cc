@@ -10,8 +10,8 @@ namespace penumbra::sim::incidents {
 
 namespace {
 
-/// The leader retracts the announcement of a migration that has had no write for this long.
-constexpr Seconds kUntilRetracted{7};
+/// The followers return their shares of a migration without writes, and the leader then retracts its announcement.
+constexpr Seconds kUntilRetracted{18};
 
 /// A new row, whose client has a connection to the proxy.
 Row& connected_row(Testbed& bed, const char* tenant, const Testbed::Proxy& proxy) {
@@ -49,11 +49,13 @@ void frozen_in_write(Testbed& bed) {
 }
 
 void late_forward(Testbed& bed) {
-    const auto [leader, follower, other] = bed.roles();
+    const auto roles = bed.roles();
+    const auto& follower = roles.follower;
     auto& row = connected_row(bed, kMovingTenant, follower);
     const auto delay = kLatestWrite + bed.dice().between(Seconds(1), Seconds(5));
-    bed.send_slowly(follower.host, {leader.host}, delay,
-                    [&row, number = bed.number_of(follower)] { row.insert(number); });
+    bed.await("the row exists", Seconds(5), [&] { return row.insert(bed.number_of(follower)); });
+    bed.send_slowly(follower.host, {roles.leader.host}, delay,
+                    [&row, number = bed.number_of(follower)] { row.erase(number); });
     bed.wait(delay + Seconds(1));
 }
 

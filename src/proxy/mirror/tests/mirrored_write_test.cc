@@ -22,6 +22,7 @@ struct WriteOwner final : MirroredWrite::Coordinator {
     void start() override {}
     void send_legs() override {}
     void finish() override {}
+    void ask_leader(bool /*may_be_applied*/) override {}
 
     std::optional<MirroredWrite> write;
     bool is_complete = false;

@@ -10,7 +10,7 @@ namespace {
 class Forwarding : public RequestParts, public Forwarder::Listener {
   public:
     void start() override { ++starts; }
-    void finish() override { ++finishes; }
+    void on_leader_end(bool /*is_result*/) override { ++finishes; }
 
   protected:
     void join(bool leads, SteadyTime member_until = SteadyTime::max()) {
@@ -18,7 +18,7 @@ class Forwarding : public RequestParts, public Forwarder::Listener {
         standing->set(leads ? SteadyTime::max() : SteadyTime(), member_until, {});
         shard->set_fleet({.leads = leads, .standing = standing, .announce = [](ScopeId) {}});
     }
-    FleetRoute::To route() { return route_in_fleet(*shard, request).to; }
+    FleetRoute::To route() { return route_in_fleet(*shard, request, {request.phase}).to; }
 
     int starts = 0;
     int finishes = 0;

@@ -195,5 +195,27 @@ TEST(MergeRule, StrictTellsWhatTheShadowLacksAndOwesItAllTheSame) {
     EXPECT_EQ(next_step(write), tell_of_shadow);
 }
 
+TEST(MergeRule, AFollowerAnswersOnlyIfBothClustersAgree) {
+    const auto step = [](LegOutcome primary, LegOutcome shadow, const std::function<void(MergeState&)>& edit = {}) {
+        MergeState write{primary, shadow};
+        write.is_shared = true;
+        if (edit) edit(write);
+        return next_step(write);
+    };
+    for (const auto primary : {ok, refused, unknown}) {
+        EXPECT_EQ(step(primary, pending), wait);
+        EXPECT_EQ(step(primary, unknown), ask_leader);
+        EXPECT_EQ(step(primary, ok), primary == ok ? acknowledge : ask_leader);
+        EXPECT_EQ(step(primary, refused), primary == refused ? tell_of_primary : ask_leader);
+    }
+    EXPECT_EQ(step(refused, unused, [](auto& write) { write.has_response = false; }), ask_leader);
+    EXPECT_EQ(step(ok, pending, [](auto& write) { write.waits_for_shadow = false; }), wait_for_grace);
+    const auto end_grace = [](auto& write) {
+        write.waits_for_shadow = false;
+        write.grace_ended = true;
+    };
+    EXPECT_EQ(step(ok, pending, end_grace), ask_leader);
+}
+
 }  // namespace
 }  // namespace penumbra::proxy

@@ -1,0 +1,15 @@
+#pragma once
+
+#include "proxy/request/client_request.h"
+#include "proxy/shard/shard_services.h"
+
+/// Which requests of a shadowed migration a follower serves itself. src/member/README.md has the reasons.
+namespace penumbra::proxy {
+
+/// For a request with one phase. A write needs its timestamp. It asks for a Share that the write lacks.
+bool may_serve_shared(ShardServices& shard, const ClientRequest& request, SteadyTime lease_now);
+
+/// The leader has executed the request, so its gates and samples know these statements.
+void note_shown(ShardServices& shard, const ClientRequest& request);
+
+}  // namespace penumbra::proxy
