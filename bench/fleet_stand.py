@@ -33,6 +33,7 @@ class Proxy:
 
     def __init__(self, name: str, address: str) -> None:
         self.name, self.address, self.admin = name, f"{address}:9042", f"{address}:9043"
+        self.fleet_address = self.address
         self.pid = 0
 
 
@@ -97,7 +98,7 @@ class Fleet:
                 "--data",
                 str(self.processes.directory / f"{proxy.name}-data"),
                 "--fleet-address",
-                proxy.address,
+                proxy.fleet_address,
                 "--shards",
                 "1",
                 *flags,

@@ -1,15 +1,14 @@
 """Measures what clients notice when tenants are switched behind three proxies on etcd, and when the leader is killed.
 
     bench/switch                      everything, about four minutes
-    bench/switch --part forward       what a forwarded request costs, alone
     bench/switch --json out/switch.json
 
-Part `switches`: a Cassandra 4.1 and a 5.0, etcd, three proxies, and a load on 30 tenants through all of them. Tenants
+It runs a Cassandra 4.1 and a 5.0, etcd, three proxies, and a load on 30 tenants through all of them. Tenants
 move one after the other to the target and back; then the leader is killed while one more is being switched. Each
 request of the load is kept with its times, so a wait is what a client saw. Afterwards each row must be at least as
 new as its last acknowledged write, through a proxy and on both clusters.
-tools/demo/compare.py compares the clusters. The benchmark orders no repair. Part `forward`: CPU time
-between null servers. Needs `tools/build release penumbra bench_load bench_null_server`. What the figures mean is in
+tools/demo/compare.py compares the clusters. The benchmark orders no repair.
+It needs `tools/build release penumbra bench_load`. What the figures mean is in
 bench/README.md. Exit status: 0 all goals met; 1 some missed; 2 cannot measure.
 """
 
@@ -67,7 +66,6 @@ GOALS: dict[str, tuple[str, float]] = {
     "wait_ms_median": ("<=", 30),
     "wait_ms_worst_beyond_calm": ("<=", 150),
     "takeover_ms": ("<=", 2000),
-    "forward_cpu_to_read_cpu": ("<=", 1),
 }
 
 
@@ -75,7 +73,7 @@ def parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(
         prog="bench/switch", description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
-    parser.add_argument("--part", action="append", choices=["switches", "forward"], help="only these")
+    parser.add_argument("--part", action="append", choices=["switches"], help="the only one")
     parser.add_argument("--tenants", type=int, default=30, help="that the load is on")
     parser.add_argument("--switches", type=int, default=20, help="of as many tenants, each there and back")
     parser.add_argument("--rate", type=int, default=3100, help="requests a second, a fifth of them writes")
@@ -420,61 +418,6 @@ def measure_switches(args: argparse.Namespace, directory: Path, figures: Figures
         clusters.close()
 
 
-def measure_forward(args: argparse.Namespace, directory: Path, figures: Figures) -> None:
-    """A read of a moving tenant, asked of the leader and of a follower: CPU time of both together."""
-    pinning = Pinning()
-    processes = Processes(pinning, directory)
-    try:
-        addresses = [f"{args.network}.{number}:9042" for number in (3, 4)]
-        for name, address in zip(("null-source", "null-target"), addresses, strict=True):
-            server = processes.start(name, [program("bench_null_server"), "--listen", address], pinning.others)
-            processes.until(name, server, lambda name=name: "listening" in processes.log_of(name).read_text())
-        fleet = Fleet(processes, args.network, *addresses, pinning.proxy)
-        fleet.start()
-        leader = fleet.leader()
-        follower = next(proxy for proxy in fleet.proxies if proxy is not leader)
-        fleet.ask(
-            "POST",
-            "/v1/migrations",
-            {"name": "forward", "tenants": [TENANT.format(0)], "tables": {"allow": ["bench.*"]}},
-        )
-        for step in ("shadow_async", "shadow_sync"):
-            fleet.ask("POST", "/v1/migrations/forward/switch", {"to": step, "force": True, "reason": "measuring"})
-        costs: dict[str, list[float]] = {"leader": [], "follower": []}
-        for _ in range(3):
-            for name, proxy in (("leader", leader), ("follower", follower)):
-                command = [
-                    program("bench_load"),
-                    "--json",
-                    "--to",
-                    proxy.address,
-                    "--connections",
-                    "16",
-                    "--in-flight",
-                    "16",
-                    "--duration",
-                    "3",
-                    "--pid",
-                    str(leader.pid),
-                    "--pid",
-                    str(follower.pid),
-                ]
-                done = subprocess.run(
-                    pinning.command(pinning.others, command), check=False, capture_output=True, text=True
-                )
-                if done.returncode != 0:
-                    raise CannotMeasure(f"bench_load: {done.stdout} {done.stderr}")
-                costs[name].append(json.loads(done.stdout)["cpu_us_per_request"]["all"])
-        read, forwarded = (statistics.median(costs[name]) for name in ("leader", "follower"))
-        figures.values |= {
-            "read_cpu_us": read,
-            "forward_cpu_us": forwarded - read,
-            "forward_cpu_to_read_cpu": (forwarded - read) / read,
-        }
-    finally:
-        processes.stop()
-
-
 def in_directory(
     args: argparse.Namespace, part: str, measure: Callable[[argparse.Namespace, Path, Figures], None], figures: Figures
 ) -> None:
@@ -493,12 +436,8 @@ def main() -> int:
     figures = Figures()
     if args.logs:
         args.logs.mkdir(parents=True, exist_ok=True)
-    chosen = args.part or ["switches", "forward"]
     try:
-        if "forward" in chosen:
-            in_directory(args, "forward", measure_forward, figures)
-        if "switches" in chosen:
-            in_directory(args, "switches", measure_switches, figures)
+        in_directory(args, "switches", measure_switches, figures)
     except (CannotMeasure, Refused, OSError) as why:
         say(f"bench/switch: {why}")
         return 2

@@ -2,7 +2,7 @@
 
 Three proxies run first with one migration, then with 2,000 shadowed migrations and a copy that is paused half way.
 A single proxy prepares each state, and `penumbra state move` puts it into a default etcd. bench/README.md explains
-the figures.
+the figures. `--part spread` measures what followers cost instead, and requires `tools/build release bench`.
 """
 
 from __future__ import annotations
@@ -17,6 +17,7 @@ import sys
 import time
 from collections.abc import Iterator
 
+import spreading
 from ledger import Ledger, writing
 from members import Etcd, Member, leader_of
 from pair_stand import Figures, Stand, ask, connected, new_parser, new_stand, positive, run, show
@@ -163,7 +164,12 @@ def main() -> None:
     add("--partitions", type=positive, default=50_000, metavar="N", help="copied before the pause; default: 50000")
     add("--kills", type=positive, default=3, metavar="N", help="takeovers with each state; default: 3")
     add("--idle", type=positive, default=30, metavar="SECONDS", help="time to watch etcd; default: 30")
-    sys.exit(run(parser.parse_args(), measure, GOALS))
+    add("--part", choices=["takeover", "spread"], default="takeover", help="default: takeover")
+    add("--rate", type=positive, default=2000, metavar="N", help="spread: requests a second at each proxy")
+    add("--seconds", type=positive, default=4, metavar="N", help="spread: of each round; default: 4")
+    options = parser.parse_args()
+    is_spread = options.part == "spread"
+    sys.exit(run(options, spreading.measure if is_spread else measure, spreading.GOALS if is_spread else GOALS))
 
 
 if __name__ == "__main__":
