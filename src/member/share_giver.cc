@@ -72,9 +72,11 @@ void ShareGiver::follow_record() {
     const auto now = lease_clock();
     const bool is_new_term = term != table_.term();
     if (is_new_term) {
-        const bool inherits = member.is_leader() && !record.journals.empty();
-        table_.begin_term(term, record.epoch, followers,
-                          inherits ? record.journals.rbegin()->second.scopes : fleet::Scopes(), now);
+        fleet::Scopes inherited;
+        if (member.is_leader() && !record.journals.empty()) inherited = record.journals.rbegin()->second.scopes;
+        // This proxy's own writes are in its gates or in its journal.
+        inherited.erase(ShareTable::id_of(member.self()));
+        table_.begin_term(term, record.epoch, followers, inherited, now);
         changed_.notify();
     }
     if (member.standing(now).leads(now)) table_.hold_lease(now);
@@ -148,7 +150,8 @@ Task<void> ShareGiver::serve(MemberId follower, fleet::Term term) {
         const Deadline next = Deadline::in(clock, fleet::kBeat);
         const bool counts = clock.now() >= counted_at + kCountEvery;
         if (counts) counted_at = clock.now();
-        const auto report = co_await call(follower, &*channel, counts ? std::optional(slow_after_) : std::nullopt);
+        auto calling = call(follower, &*channel, counts ? std::optional(slow_after_) : std::nullopt);
+        const auto report = co_await std::move(calling);
         if (!goes_on()) break;
         // Links reports a proxy that is unreachable.
         if (table_.is_writing(follower) && (!report || !report.value().has_echo)) note_gap();

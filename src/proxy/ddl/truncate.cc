@@ -58,7 +58,7 @@ Task<void> follow_up_late_writes(ShardServices* shard, PlanPtr plan, const Scope
     bool has_none = true;
     for (const auto side : routing::kSides) {
         if (!has_none || plan->router->is_retired(side)) continue;
-        has_none = co_await context.abandoned_writes->await_all(side, &context.cluster(side), by);
+        has_none = co_await await_abandoned_writes(shard, side, by);
     }
     if (has_none) co_return;
     for (const auto scope : *scopes) {

@@ -69,7 +69,7 @@ void Exchange::start() {
     if (request_.subrequest) [[unlikely]]
         return start_subrequest();
     if (request_.flags.is_mirrored) [[unlikely]]
-        return forward();  // It was served under a Share, and has waited for a leader.
+        return ask_leader_again();
     gates_.resume();
     flags_.waits_for_schema = flags_.waits_for_disk = request_.flags.is_shared = false;
     request_.plan(shard_.router(), shard_.texts());
@@ -160,9 +160,19 @@ void Exchange::forward(bool may_be_applied) {
     forwarder_->send(may_be_applied);
 }
 
-void Exchange::on_leader_end(bool is_result) {
+void Exchange::ask_leader_again() {
+    // A former leader may have changed the primary, or have applied what the primary refused here.
+    const auto phase = shard_.router()->of_scope(request_.scopes.front()).route.phase;
+    const bool may_go_on =
+        shard_.fleet()->leads && phase == request_.phase && primary_.outcome() != LegOutcome::refused;
+    if (!may_go_on || route_in_fleet(shard_, request_, {phase}).to != FleetRoute::To::here_with_lease) return forward();
+    write_.take_over();
+    advance();
+}
+
+void Exchange::on_leader_end(AtLeader how) {
     if (!request_.flags.is_mirrored) return finish();
-    write_.on_leader_end(is_result);
+    write_.on_leader_end(how);
     advance();
 }
 
@@ -420,6 +430,8 @@ void Exchange::advance() {
 // ---- deadlines and other events
 
 void Exchange::on_request_deadline() {
+    // A proxy that stops ends its requests early. They must not go on at the leader.
+    if (request_.flags.is_shared) request_.deadline.cancel();
     if (forwarder_ && forwarder_->is_active()) return forwarder_->give_up("the leader proxy did not respond in time");
     if (flags_.is_split) {
         return response_.answer_failure(Error(Errc::timeout, "a request that spans both clusters timed out"),

@@ -105,7 +105,9 @@ class Exchange final : MirroredWrite::Coordinator, ScopeGate::Waiter, Forwarder:
     void start_subrequest();
     void forward(bool may_be_applied = false);
     void ask_leader(bool may_be_applied) override { forward(may_be_applied); }
-    void on_leader_end(bool is_result) override;
+    void on_leader_end(AtLeader how) override;
+    /// For a write under a Share that has waited for a leader.
+    void ask_leader_again();
     void split();
     static Task<void> run_split(Exchange* self);
     void assign_timestamp();

@@ -178,9 +178,16 @@ void MirroredWrite::ask_leader() {
     const bool may_be_applied =
         primary_.outcome() != LegOutcome::refused || (response_.kept().empty() && shadow_.may_have_write());
     if (request_.deadline.is_armed()) return coordinator_.ask_leader(may_be_applied);
-    at_leader_ = AtLeader::failed;
+    at_leader_ = AtLeader::unanswered;
     response_.answer_failure(Error(Errc::timeout, "the clusters did not both confirm the write in time"),
                              Applied::unknown);
+}
+
+void MirroredWrite::take_over() {
+    at_leader_ = AtLeader::not_asked;
+    request_.flags.is_shared = false;
+    request_.flags.needs_lease = true;
+    record_.begin(shard_, request_);
 }
 
 bool MirroredWrite::end_after_leader() {
@@ -189,13 +196,15 @@ bool MirroredWrite::end_after_leader() {
     // The client has got the leader's outcome, and no entry may have the write.
     auto last = outcome();
     last.primary.outcome = at_leader_ == AtLeader::applied ? LegOutcome::ok : LegOutcome::unknown;
-    last.is_refused_for_good &= at_leader_ == AtLeader::failed;
+    // A leader that has answered has put such a row at risk itself.
+    last.is_refused_for_good &= at_leader_ == AtLeader::unanswered;
+    if (last.is_refused_for_good) last.shadow.outcome = LegOutcome::unknown;
     return !pending_.append_follow_ups(last);
 }
 
 bool MirroredWrite::needs_follow_up() const {
     if (!has_asked_leader() || fleet::holds(fleet::Rule::half_write_is_kept, false)) return false;
-    if (at_leader_ == AtLeader::failed) return primary_.outcome() != LegOutcome::refused || shadow_.may_have_write();
+    if (at_leader_ != AtLeader::applied) return primary_.outcome() != LegOutcome::refused || shadow_.may_have_write();
     // Both clusters have the write by now, and an unconfirmed attempt is a late copy of it.
     WriteOutcome late;
     late.primary.outcome = LegOutcome::ok;
@@ -257,7 +266,8 @@ void MirroredWrite::end() {
     if (request_.flags.is_shared) {
         using enum ShardShare::End;
         const bool is_lost = pending_.record_state() == WriteRecord::State::open;
-        end_shared_write(shard_, request_, shared_at_, is_lost ? lost : needs_follow_up() ? follow_up : settled);
+        const bool is_half = at_leader_ != AtLeader::applied && needs_follow_up();
+        end_shared_write(shard_, request_, shared_at_, is_lost ? lost : is_half ? follow_up : settled);
     }
     if (record_.has_begun()) record_.end(shard_, request_, written_sides(), pending_.record_state());
 }
@@ -279,7 +289,7 @@ std::uint8_t MirroredWrite::written_sides() const {
 void MirroredWrite::reset() {
     shadow_.reset();
     pending_.reset();
-    at_leader_ = AtLeader::no;
+    at_leader_ = AtLeader::not_asked;
     primary_error_ = {};
 }
 

@@ -2,6 +2,7 @@
 
 #include "proxy/mirror/pending_entries.h"
 #include "proxy/mirror/shadow_write.h"
+#include "proxy/request/forwarder.h"
 #include "proxy/request/response_writer.h"
 
 namespace penumbra::proxy {
@@ -43,9 +44,11 @@ class MirroredWrite final : PendingEntries::Listener {
     /// Carries out steps until the write has to wait. Returns true if it is complete.
     bool run();
 
-    /// These three are for a write under a Share. The client has its response when the leader has ended.
-    bool has_asked_leader() const { return at_leader_ != AtLeader::no; }
-    void on_leader_end(bool is_result) { at_leader_ = is_result ? AtLeader::applied : AtLeader::failed; }
+    /// These are for a write under a Share. The client has its response when the leader has ended.
+    bool has_asked_leader() const { return at_leader_ != AtLeader::not_asked; }
+    void on_leader_end(AtLeader how) { at_leader_ = how; }
+    /// This proxy has become the leader, so the write goes on as any of its own.
+    void take_over();
     SteadyTime shared_at() const { return shared_at_; }
 
     /// Answers a write that is still waiting for its intents. Returns false for any other.
@@ -60,8 +63,6 @@ class MirroredWrite final : PendingEntries::Listener {
     void reset();
 
   private:
-    enum class AtLeader : std::uint8_t { no, asked, applied, failed };
-
     void on_intents_end(const Error* failure) override;
     void on_append_end() override;
     void on_follow_ups_end() override { coordinator_.advance(); }
@@ -88,7 +89,7 @@ class MirroredWrite final : PendingEntries::Listener {
     ShadowWrite shadow_;
     PendingEntries pending_;
     WriteRecord record_;
-    AtLeader at_leader_ = AtLeader::no;
+    AtLeader at_leader_ = AtLeader::not_asked;
     SteadyTime shared_at_;
     Error primary_error_;  ///< why the primary has no response
 };

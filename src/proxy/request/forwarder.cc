@@ -120,7 +120,7 @@ void Forwarder::on_reply(const cql::FrameView& frame) {
         if (!is_error && routing::is_shadowed(request_.phase)) note_shown(shard_, request_);
         response_.relay(frame);
     }
-    end(!is_error);
+    end(is_error ? AtLeader::failed : AtLeader::applied);
 }
 
 bool Forwarder::prepare_missing(const cql::FrameView& frame) {
@@ -173,12 +173,13 @@ void Forwarder::wait() {
 }
 
 void Forwarder::retry() {
+    if (!state_.is_active) return;  // A write may outlive its response.
     deactivate();
     listener_.start();
 }
 
 void Forwarder::on_no_leader() {
-    give_up("the fleet has no leader, or the leader is unreachable");
+    if (state_.is_active) give_up("the fleet has no leader, or the leader is unreachable");
 }
 
 void Forwarder::give_up(std::string_view why) {
@@ -199,9 +200,9 @@ void Forwarder::end_with(const Error& error, Applied applied) {
     end();
 }
 
-void Forwarder::end(bool is_result) {
+void Forwarder::end(AtLeader how) {
     deactivate();
-    listener_.on_leader_end(is_result);
+    listener_.on_leader_end(how);
 }
 
 }  // namespace penumbra::proxy

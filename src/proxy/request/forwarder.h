@@ -33,6 +33,9 @@ bool accept_forwarded(const ShardServices& shard, ClientRequest& request);
 /// its leader, and may not reach it at all.
 bool may_prepare_on_leader(ShardServices& shard, const ClientRequest& request);
 
+/// What has become of a forwarded request.
+enum class AtLeader : std::uint8_t { not_asked, asked, applied, failed, unanswered };
+
 /// A request on its way to the leader of the fleet. The leader gets the client's own frame, because prepared ids and
 /// paging states mean the same at every proxy. A write carries its timestamp, so it is the same write under any leader.
 class Forwarder final : public cluster::Request, public LeaderLink::Waiter {
@@ -41,8 +44,8 @@ class Forwarder final : public cluster::Request, public LeaderLink::Waiter {
       public:
         /// The request has waited for a leader, and has to be routed again.
         virtual void start() = 0;
-        /// The client has its response. `is_result`: the leader has executed the request.
-        virtual void on_leader_end(bool is_result) = 0;
+        /// The client has its response.
+        virtual void on_leader_end(AtLeader how) = 0;
 
       protected:
         ~Listener() = default;
@@ -84,7 +87,7 @@ class Forwarder final : public cluster::Request, public LeaderLink::Waiter {
     void wait();
     void deactivate();
     void end_with(const Error& error, cluster::Applied applied);
-    void end(bool is_result = false);
+    void end(AtLeader how = AtLeader::unanswered);
 
     ShardServices& shard_;
     const ClientRequest& request_;

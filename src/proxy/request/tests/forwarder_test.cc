@@ -10,7 +10,7 @@ namespace {
 class Forwarding : public RequestParts, public Forwarder::Listener {
   public:
     void start() override { ++starts; }
-    void on_leader_end(bool /*is_result*/) override { ++finishes; }
+    void on_leader_end(AtLeader /*how*/) override { ++finishes; }
 
   protected:
     void join(bool leads, SteadyTime member_until = SteadyTime::max()) {
