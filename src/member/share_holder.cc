@@ -20,6 +20,19 @@ void keep_oldest_writes(ShareReport& report) {
     open.resize(kMostOpen);
 }
 
+/// The follow-ups go to the leader oldest first, so later ones do not keep an earlier write open.
+SteadyTime handed_over_at(const Backlog& backlog, const journal::Journal& journal, const Clock& clock) {
+    const auto now = clock.now();
+    if (backlog.is_empty()) return now;
+    std::optional<std::int64_t> oldest;
+    for (const auto side : routing::kSides) {
+        for (const auto& entry : journal.owed(sync::follow_up_stream(side), 1))
+            oldest = std::min(oldest.value_or(INT64_MAX), entry.appended_at);
+    }
+    const auto age = oldest ? clock.wall_micros() - *oldest : -1;
+    return age >= 0 ? now - Micros(age) : SteadyTime();
+}
+
 }  // namespace
 
 Task<Result<std::string>> ShareHolder::answer(fleet::MemberId from, Bytes bytes) {
@@ -39,7 +52,7 @@ Task<Result<std::string>> ShareHolder::answer(fleet::MemberId from, Bytes bytes)
     for (const auto shape : call.differing) context_.write_samples->mark_differing(shape);
 
     const auto& clock = Shard::here().clock();
-    proxy::ShareRenewal renewal{share_, {}, call.floor, backlog_.is_empty() ? clock.now() : SteadyTime()};
+    proxy::ShareRenewal renewal{share_, {}, call.floor, handed_over_at(backlog_, *context_.journal, clock)};
     if (report.has_echo && call.is_granted) renewal.until = *reported_at_ + fleet::kLease;
     reported_at_.reset();
     has_lost_writes_ &= !report.has_echo;
