@@ -27,6 +27,11 @@ std::uint64_t random_number() {
     return (std::uint64_t{random()} << 31) ^ random();
 }
 
+Status takes_changes(const StoreLink& store, bool leads) {
+    if (!leads) return fail(Errc::conflict, "the leader of the fleet has changed");
+    return store.takes_writes();
+}
+
 }  // namespace
 
 Membership::Membership(MembershipOptions options, StoreLink& store, proxy::Proxy& proxy, MemberProcess process)
@@ -281,8 +286,7 @@ void Membership::see_changes() {
         auto& change = at->second;
         Status end = ok();
         if (member_.record().scope(at->first).phase != change.to) {
-            end = was_leader_ && !is_leaving_ ? store_.takes_writes()
-                                              : Status(fail(Errc::conflict, "the leader of the fleet has changed"));
+            end = takes_changes(store_, was_leader_ && !is_leaving_);
             if (end || !std::ranges::all_of(change.scopes, [this](ScopeId id) { return member_.withdraw(id); })) {
                 ++at;
                 continue;

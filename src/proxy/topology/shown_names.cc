@@ -74,10 +74,9 @@ std::optional<Bytes> ShownNames::renamed_map(BytesView map) const {
             shown.emplace_back(alias.shown, factor->second);
     }
     if (shown == options) return std::nullopt;
-    Bytes renamed;
-    renamed.reserve(map.size());
+    Bytes renamed(sizeof(std::int32_t));
+    store_be(renamed.data(), static_cast<std::int32_t>(shown.size()));
     Writer out(renamed);
-    out.i32(static_cast<std::int32_t>(shown.size()));
     for (const auto& [key, value] : shown) {
         cql::write_value(out, cql::CellView(bytes_of(key)));
         cql::write_value(out, cql::CellView(bytes_of(value)));
