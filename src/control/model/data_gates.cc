@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "base/inject.h"
 #include "control/model/shadow_state.h"
 
 namespace penumbra::control {
@@ -19,7 +20,8 @@ bool is_compared_since_switch(const Migration& migration) {
 /// How long a replica may be away without bringing deleted rows back, up to kShortGcGrace. The mode `repair` waits for
 /// every replica.
 Seconds safe_outage(const cql::Table& table) {
-    return table.tombstone_gc == "repair" ? kShortGcGrace : std::min(table.tombstone_life(), kShortGcGrace);
+    if (table.tombstone_gc == "repair" && !INJECT("control.trust_ignored_grace")) return kShortGcGrace;
+    return std::min(table.tombstone_life(), kShortGcGrace);
 }
 
 }  // namespace

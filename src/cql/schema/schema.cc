@@ -5,6 +5,7 @@
 #include <cctype>
 
 #include "base/enum_names.h"
+#include "base/inject.h"
 #include "cql/schema/index_columns.h"
 
 namespace penumbra::cql {
@@ -82,6 +83,7 @@ std::string Table::own_cql_name() const {
 /// tombstone_gc.cc of ScyllaDB. A repair may end at any time, and a single replica does not wait for one.
 std::chrono::seconds Table::tombstone_life() const {
     constexpr std::int64_t kForever = INT32_MAX;
+    if (INJECT("cql.ignore_tombstone_gc")) return std::chrono::seconds(gc_grace_seconds);
     if (tombstone_gc == "disabled") return std::chrono::seconds(kForever);
     if (tombstone_gc == "repair")
         return std::chrono::seconds(has_one_replica ? 0 : std::min(propagation_delay, kForever));

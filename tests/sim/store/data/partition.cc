@@ -173,7 +173,10 @@ void add_counters(Partition& update, const Partition* current) {
 }
 
 void purge(const Table& table, Partition& partition, std::int64_t seconds) {
-    const auto before = seconds - table.gc_grace_seconds;
+    if (table.tombstone_gc == "disabled") return;
+    auto before = seconds - table.gc_grace_seconds;
+    if (table.tombstone_gc == "immediate") before = seconds;
+    if (table.tombstone_gc == "repair") before = seconds - table.propagation_delay;  // as if a repair had just ended
     purge_tombstone(partition.tombstone, before);
     std::erase_if(partition.ranges, [&](const auto& entry) { return entry.second.deleted_at < before; });
     purge_row(partition.statics, seconds, before);

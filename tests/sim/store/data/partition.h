@@ -115,7 +115,7 @@ PartitionPtr merged(const Table& table, const PartitionPtr& a, const PartitionPt
 /// Replaces each increment in `update` by the counter's new value, which can then be merged any number of times.
 void add_counters(Partition& update, const Partition* current);
 
-/// Removes the tombstones and expired cells whose gc_grace_seconds have passed.
+/// Removes the tombstones and expired cells whose gc_grace_seconds have passed, or that `tombstone_gc` lets go.
 void purge(const Table& table, Partition& partition, std::int64_t seconds);
 
 }  // namespace penumbra::sim

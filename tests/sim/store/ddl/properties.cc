@@ -6,6 +6,9 @@
 #include <map>
 #include <string>
 #include <utility>
+#include <vector>
+
+#include <fmt/ranges.h>
 
 #include "cql/ddl/option_map.h"
 #include "cql/types/scalars.h"
@@ -130,6 +133,42 @@ Status set_plain_option(const Property& property, Release release, Table& table)
     return ok();
 }
 
+/// ScyllaDB's serializer.hh: the count, and then each key and value with its length. Numbers are little-endian.
+std::string extension_literal(const TextMap& map) {
+    const auto number = [](std::size_t value) { return fmt::format("{:02x}{:02x}0000", value % 256, value / 256); };
+    auto literal = "0x" + number(map.size());
+    for (const auto& [key, value] : map) {
+        for (const auto& text : {key, value}) {
+            literal += number(text.size());
+            for (const char letter : text) literal += fmt::format("{:02x}", static_cast<unsigned char>(letter));
+        }
+    }
+    return literal;
+}
+
+/// Cassandra has none of these. Scenarios use them for Penumbra's rules about ScyllaDB's options.
+bool is_extension(const Property& property) {
+    return property.name == "tombstone_gc" || property.name == "scylla_tags" ||
+           (property.name == "cdc" && !property.value.is_constant());
+}
+
+Status set_extension(const cql::Statement& statement, const Property& property, Table& table) {
+    TRY(auto map, map_of(statement, property));
+    if (property.name == "tombstone_gc") {
+        map.insert({"propagation_delay_in_seconds", "3600"});
+        table.tombstone_gc = map["mode"];
+        table.propagation_delay = std::stoll(map["propagation_delay_in_seconds"]);
+    }
+    constexpr std::string_view kPrefix = "extension ";  // no column of system_schema has such a name
+    table.options[fmt::format("{}{}", kPrefix, property.name)] = extension_literal(map);
+    std::vector<std::string> entries;
+    for (const auto& [name, literal] : table.options) {
+        if (name.starts_with(kPrefix)) entries.push_back(fmt::format("'{}': {}", name.substr(kPrefix.size()), literal));
+    }
+    table.options["extensions"] = fmt::format("{{{}}}", fmt::join(entries, ", "));
+    return ok();
+}
+
 Status set_replication(TextMap map, std::string_view datacenter, Keyspace& keyspace) {
     TRY(const auto strategy, complete_class(map, "locator"));
     const bool is_simple = strategy == "SimpleStrategy";
@@ -201,6 +240,8 @@ Status set_table_options(const cql::Statement& statement, Release release, Table
         if (name == "compact storage") return unsupported("COMPACT STORAGE");
         if (name == "caching" || name == "compaction" || name == "compression") {
             TRY(table.options[std::string(name)], map_option(statement, property, release));
+        } else if (is_extension(property)) {
+            TRY(set_extension(statement, property, table));
         } else {
             TRY(set_plain_option(property, release, table));
         }
