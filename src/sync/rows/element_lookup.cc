@@ -27,7 +27,7 @@ std::size_t shared_parts(const RowKey& a, const RowKey& b) {
 
 /// How many of the first go into one SELECT. The server evaluates each selector for each row without yielding.
 std::size_t lookup_size(const TableShape& shape, std::span<const RowElements> wanted) {
-    constexpr std::size_t kMaxElements = 256, kMaxElementBytes = 64 << 10, kMaxEvaluations = 32'768;
+    constexpr std::size_t kMaxElements = 256, kMaxElementBytes = 64 << 10, kMaxEvaluations = 65'536;
     const auto& first = *wanted.front().key;
     std::set<std::pair<std::size_t, Bytes>> named;
     std::size_t count = 0;

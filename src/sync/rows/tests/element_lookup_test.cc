@@ -76,7 +76,7 @@ TEST_F(ElementLookups, APageWithTheSameKeysTakesOneRequest) {
 TEST_F(ElementLookups, DistinctKeysShareRequests) {
     for (int c = 0; c < 500; ++c) add(1, std::to_string(c), {std::to_string(c)});
     const auto lookups = plan();
-    ASSERT_EQ(lookups.size(), 3U);
+    ASSERT_EQ(lookups.size(), 2U);
     EXPECT_THAT(lookups[0].text(), EndsWith("WHERE k = ? AND c >= ? AND c <= ?"));
     EXPECT_EQ(lookups[0].values().back(), cql::encode_text("99"));
 }
