@@ -1,4 +1,7 @@
-"""Moves to and from the shim's profile of ScyllaDB 2026, without a manual ALTER."""
+"""Moves to and from the shim's profile of ScyllaDB 2026, without a manual ALTER.
+
+Tests with the fixture `pair` run on real servers if --source-cluster and --target-cluster name two ScyllaDB clusters.
+"""
 
 import contextlib
 import os
@@ -6,6 +9,7 @@ import signal
 import time
 import uuid
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 import pytest
 import support
@@ -120,9 +124,8 @@ def test_a_move_to_it_restores_what_it_suspends(source, target, keyspace, scylla
     assert options(new, keyspace, "a") == before
 
 
-def test_a_move_from_it_with_cdc_and_back(source, target, keyspace, scylla, penumbra, connect):
-    clusters = {"source": scylla(target), "target": scylla(source)}
-    old, new = connect(clusters["source"]), connect(clusters["target"])
+def test_a_move_from_it_with_cdc_and_back(pair, source, target, keyspace, penumbra, connect):
+    clusters, old, new = pair
     table, row = f"{keyspace}.a", f"system_domain_id = {TENANT} AND k"
     create_keyspace(old, keyspace)
     old.execute(f"CREATE TYPE {keyspace}.pair (a int, b int)", timeout=60)
@@ -391,7 +394,10 @@ def test_a_list_arrives_in_order_with_the_ttl_of_each_element(cassandra, target,
 @pytest.fixture
 def pair(source, target, keyspace, scylla, connect):
     """Two ScyllaDB clusters as arguments for `penumbra`, and a session with each."""
-    clusters = {"source": scylla(target), "target": scylla(source)}
+    if all(cluster.is_users and cluster.is_scylla for cluster in (source, target)):
+        clusters = {"source": source, "target": target}
+    else:
+        clusters = {"source": scylla(target), "target": scylla(source)}
     return clusters, connect(clusters["source"]), connect(clusters["target"])
 
 
@@ -496,6 +502,77 @@ def test_per_row_ttl_and_strong_consistency_close_the_gate(pair, keyspace, penum
     new.execute(f"DROP KEYSPACE {keyspace}", timeout=60)
     create_keyspace(new, keyspace, more="AND consistency = 'global'")
     assert f"keyspace {keyspace} is strongly consistent" in closed_gates(process, "run", "acme")["schemas_agree"]
+
+
+@pytest.mark.slow
+@pytest.mark.skipif("PENUMBRA_BIN_BEFORE" not in os.environ, reason="`./test --only upgrade` builds the release")
+def test_an_upgrade_restores_the_mode_that_the_release_changed(pair, keyspace, penumbra):
+    clusters, old, new = pair
+    create_keyspace(old, keyspace)
+    chosen = {"a": "{'mode': 'repair', 'propagation_delay_in_seconds': 77}", "b": "{'mode': 'immediate'}"}
+    for name, mode in (chosen | {"altered": "{'mode': 'repair'}"}).items():
+        create = f"CREATE TABLE {keyspace}.{name} ({KEY}, {PRIMARY_KEY})"
+        old.execute(f"{create} WITH gc_grace_seconds = 0 AND tombstone_gc = {mode}", timeout=60)
+
+    def modes(tables):
+        return [options(on, keyspace, name)["extensions"]["tombstone_gc"] for on in (old, new) for name in tables]
+
+    process = penumbra(start=False, **clusters)
+    process.program = Path(os.environ["PENUMBRA_BIN_BEFORE"])
+    process.start().cli("schema", "copy")
+    before = modes(chosen)
+    process.cli("migration", "create", "acme", "--table", f"{keyspace}.*")
+    process.cli("run", "acme")
+    eventually(lambda: all(b"timeout" in mode for mode in modes([*chosen, "altered"])), "the release changes the mode")
+    process.stop()
+    for session in (old, new):
+        session.execute(f"ALTER TABLE {keyspace}.altered WITH tombstone_gc = {{'mode': 'disabled'}}", timeout=60)
+
+    process.program = None
+    process.start()
+    eventually(lambda: modes(chosen) == before and "suspended" not in findings(process), "the modes are restored")
+    assert all(b"disabled" in mode for mode in modes(["altered"]))
+
+
+@MOVES_WITH_CASSANDRA
+@pytest.mark.slow
+def test_the_shim_purges_by_the_mode(target, keyspace, scylla, connect):
+    session = connect(scylla(target))
+    create_keyspace(session, keyspace)
+    graces = {"repair": 864000, "immediate": 864000, "timeout": 864000, "disabled": 0}
+    for mode, grace in graces.items():
+        create = f"CREATE TABLE {keyspace}.in_{mode} (k int PRIMARY KEY) WITH gc_grace_seconds = {grace}"
+        session.execute(f"{create} AND tombstone_gc = {{'mode': '{mode}'}}", timeout=60)
+        session.execute(f"DELETE FROM {keyspace}.in_{mode} WHERE k = 1")
+        assert options(session, keyspace, f"in_{mode}")["gc_grace_seconds"] == grace
+    time.sleep(2)  # A tombstone's age counts in whole seconds.
+    for command in ("flush", "compact"):
+        support.run_tool("nodetool", target.name, command, keyspace)
+    for mode in graces:
+        session.execute(f"INSERT INTO {keyspace}.in_{mode} (k) VALUES (1) USING TIMESTAMP {LAST_YEAR}")
+    purged = [mode for mode in graces if session.execute(f"SELECT k FROM {keyspace}.in_{mode}").all()]
+    assert purged == ["repair", "immediate"]
+
+
+@MOVES_WITH_CASSANDRA
+@pytest.mark.slow
+def test_a_verify_reports_a_row_that_only_one_cluster_has_expired(source, target, keyspace, scylla, penumbra, connect):
+    flags = ("--profile", "2026", "--ttl-period", "0.5")
+    with support.scylla_shim(target, support.SPARE_SHIM_ADDRESS, *flags) as shown:
+        old = connect(shown)
+        create_keyspace(old, keyspace)
+        old.execute(f"CREATE TABLE {keyspace}.a ({KEY}, ends bigint, {PRIMARY_KEY})", timeout=60)
+        old.execute(f"ALTER TABLE {keyspace}.a TTL ends", timeout=60)
+        process = penumbra("--accept-schema-loss", f"{keyspace}.a=row-ttl", source=shown, target=scylla(source))
+        process.cli("schema", "copy")
+        process.cli("migration", "create", "acme", "--table", f"{keyspace}.*")
+        process.cli("run", "acme", "--until", "shadow_sync")
+        application, now = connect(process), int(time.time())
+        for k, ends in enumerate((1, now + 3600, now - 1)):
+            application.execute(f"INSERT INTO {keyspace}.a (system_domain_id, k, ends) VALUES ({TENANT}, {k}, {ends})")
+        eventually(lambda: old.execute(f"SELECT k FROM {keyspace}.a").all() == [(0,), (1,)], "the row expires")
+        with pytest.raises(CommandFailed, match="k = 2"):
+            process.cli("verify", "acme")
 
 
 def requests_for(session, keyspace, table):

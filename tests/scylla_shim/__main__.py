@@ -32,7 +32,7 @@ async def _run(arguments: argparse.Namespace) -> None:
                         {arguments.backend[0]: host, **dict(arguments.peer)},
                         client_routes=arguments.client_routes,
                         profile=arguments.profile, disabled_features=frozenset(arguments.disable_feature),
-                        tablets=arguments.tablets))
+                        tablets=arguments.tablets, ttl_period=arguments.ttl_period))
     await shim.listen(host, port)
     if arguments.shard_aware_port is not None and not arguments.closed_shard_port:
         await shim.listen(host, arguments.shard_aware_port)
@@ -54,6 +54,8 @@ def main() -> None:
                         help="a feature that the profile 2026 does not announce")
     parser.add_argument("--tablets", choices=("enabled", "disabled", "enforced"), default="enabled",
                         help="tablets_mode_for_new_keyspaces of the profile 2026")
+    parser.add_argument("--ttl-period", type=float, default=86400, metavar="SECONDS",
+                        help="alternator_ttl_period_in_seconds of the profile 2026")
     parser.add_argument("--client-routes", type=Path, metavar="FILE",
                         help="the rows of system.client_routes, as JSON; SIGHUP reads it again and sends the event")
     parser.add_argument("--shards", type=int, default=1)

@@ -10,13 +10,14 @@ import json
 import re
 import struct
 import time
-from dataclasses import dataclass, field, replace
+from dataclasses import astuple, dataclass, field, replace
 
 from . import ddl, wire
 from .backend import Backend, Catalog
 from .columns import TABLES
 from .cql import Statement, Token, quoted
 from .rate_limit import RateLimiter
+from .row_ttl import expire_rows
 from .wire import CONFIG_ERROR, INVALID, SERVER_ERROR, Column, Options, Refused, Rows, type_code
 
 Cells = dict[str, bytes | None]
@@ -61,6 +62,7 @@ _STAND_INS = {
 }
 _REPLICAS = b"\0\x20\0\x31\0\2" + type_code("uuid") + type_code("int")  # list<tuple<uuid, int>>
 _MARK = " scylla:"
+_TEN_DAYS, _TWENTY_YEARS = 864_000, 630_720_000
 # connect/012, connect/049: the tables whose columns differ from those of 5.2
 COLUMNS = {
     "system.local": {name: kind for name, kind in TABLES["system.local"].items() if name != "thrift_version"},
@@ -92,6 +94,7 @@ class _Own:
     extensions: Extensions = field(default_factory=dict)
     cdc_since: int = 0
     has_paxos: bool = False
+    gc_grace_seconds: int | None = None  # None: the table was created behind, and Cassandra's value counts
 
     @staticmethod
     def read(stored: str) -> _Own:
@@ -99,8 +102,15 @@ class _Own:
         return _Own(comment, *json.loads(rest)) if rest else _Own(comment)
 
     def option(self) -> str:
-        stored = self.comment + _MARK + json.dumps([self.extensions, self.cdc_since, self.has_paxos])
+        stored = self.comment + _MARK + json.dumps(astuple(self)[1:])
         return "comment = '" + stored.replace("'", "''") + "'"
+
+    def purge_options(self) -> list[str]:
+        """Makes Cassandra purge as the mode says (tombstone_gc.cc). With one replica, `repair` is `immediate`."""
+        mode = self.extensions.get("tombstone_gc", {}).get("mode", "timeout")
+        # Cassandra refuses views of a table whose grace is 0.
+        grace = {"timeout": self.gc_grace_seconds, "disabled": _TWENTY_YEARS}.get(mode, 1)
+        return [] if grace is None else [f"gc_grace_seconds = {grace}"]
 
     @property
     def has_cdc(self) -> bool:
@@ -198,7 +208,7 @@ class Profile2026:
         creates, action = statement.verb == "create table", statement.tokens[after].word
         if not creates and action not in ("with", "ttl"):
             return ddl.behind(statement)
-        own = _Own() if creates else copy.deepcopy(await self._own(backend, where, table))
+        own = _Own(gc_grace_seconds=_TEN_DAYS) if creates else copy.deepcopy(await self._own(backend, where, table))
         if creates:  # tombstone_gc.cc: get_default_tombstone_gc_mode
             own.extensions["tombstone_gc"] = {**_EXTENSION_DEFAULTS["tombstone_gc"], "mode": "repair"}
         if action == "ttl":  # cql3/statements/alter_table_statement.cc, alternator/ttl_tag.hh
@@ -216,10 +226,21 @@ class Profile2026:
             raise Refused(INVALID, "Cannot disable CDC when Vector Search is enabled on the table.")
         if "comment" in options:
             own.comment = ddl.literal(options.pop("comment")[0])
+        if grace := options.pop("gc_grace_seconds", None):
+            own.gc_grace_seconds = int("".join(token.text for token in grace))
         if own.has_cdc and not had_cdc:
             own.cdc_since = int(time.time() * 1e6) - _CDC_LEEWAY
             await _create_log(backend, where, table)
-        return f"{head} WITH " + " AND ".join([*ddl.table_options(options), own.option()])
+        return f"{head} WITH " + " AND ".join([*ddl.table_options(options), *own.purge_options(), own.option()])
+
+    async def expire_rows(self, backend: Backend) -> None:
+        """One scan of each table with a per-row TTL."""
+        tables = await backend.query("SELECT keyspace_name, table_name, comment FROM system_schema.tables")
+        for row in Rows.read(tables.message).decoded() if tables.kind == wire.ROWS else []:
+            keyspace, name, comment = ((cell or b"").decode() for cell in row)
+            column = _Own.read(comment).extensions.get("scylla_tags", {}).get("system:ttl_attribute")
+            if column and (table := await self._catalog.table(backend, keyspace, name)):
+                await expire_rows(backend, table, column)
 
     async def _create_view(self, backend: Backend, statement: Statement, keyspace: str | None) -> str:
         """cql3/statements/create_view_statement.cc: a view with its table's partition key shares its tablets."""
@@ -361,6 +382,8 @@ class Profile2026:
         if table in ("system_schema.tables", "system_schema.views") and "comment" in cells:
             own = _Own.read((cells["comment"] or b"").decode())
             cells["comment"] = own.comment.encode()
+            if "gc_grace_seconds" in cells and own.gc_grace_seconds is not None:
+                cells["gc_grace_seconds"] = struct.pack(">i", own.gc_grace_seconds)
             if "extensions" in cells:
                 pairs = [(name.encode(), _serialized(own.extensions[name])) for name in sorted(own.extensions)]
                 cells["extensions"] = struct.pack(">i", len(pairs)) + b"".join(

@@ -40,6 +40,7 @@ class Manners:
     profile: str = "5.2"
     disabled_features: frozenset[str] = frozenset()          # of the profile 2026
     tablets: str = "enabled"                                 # the same
+    ttl_period: float = 86400                                # the same; seconds between two scans for expired rows
     client_routes: Path | None = None                        # the rows of system.client_routes
 
 
@@ -131,7 +132,7 @@ class Shim:
                 if (await start(backend)).opcode == READY:
                     await backend.ask(wire.REGISTER, struct.pack(">H", 1) + wire.string("SCHEMA_CHANGE"))
                 self.catalog.forget()
-                await ended.wait()
+                await self._expire_rows_until(ended, backend)
             except (OSError, BackendGone):
                 pass
             backend.close()
@@ -139,6 +140,14 @@ class Shim:
             self.prepared.clear()
             self.catalog.forget()
             await asyncio.sleep(0.2)
+
+    async def _expire_rows_until(self, ended: asyncio.Event, backend: Backend) -> None:
+        while not ended.is_set():
+            try:
+                await asyncio.wait_for(ended.wait(), self.manners.ttl_period)
+            except TimeoutError:
+                if self.profile:
+                    await self.profile.expire_rows(backend)
 
 
 class Client:
