@@ -1,6 +1,6 @@
 """Moves to and from the shim's profile of ScyllaDB 2026, without a manual ALTER.
 
-Tests with the fixture `pair` run on real servers if --source-cluster and --target-cluster name two ScyllaDB clusters.
+If --source-cluster and --target-cluster name two ScyllaDB clusters, those take the place of the shim.
 """
 
 import contextlib
@@ -32,6 +32,8 @@ def scylla(source, target):
     with contextlib.ExitStack() as stack:
 
         def start(cluster, shows_elements=True):
+            if cluster.is_users and cluster.is_scylla and shows_elements:
+                return cluster
             address = support.SPARE_SHIM_ADDRESS if cluster is target else support.SECOND_SPARE_SHIM_ADDRESS
             shows_elements &= cluster is target
             hidden = () if shows_elements else ("--disable-feature", "WRITETIME_TTL_INDIVIDUAL_ELEMENT")
@@ -155,10 +157,14 @@ def test_a_move_from_it_with_cdc_and_back(pair, source, target, keyspace, penumb
     process.cli("run", "acme")
     assert options(old, keyspace, "a") == options(new, keyspace, "a") == before
 
-    # A deletion just after the first write removes exactly the elements that were copied with that timestamp.
-    for behind in (connect(source.inside), connect(target.inside)):
-        behind.execute(f"DELETE s, m, u FROM {table} USING TIMESTAMP {LAST_YEAR + 5} WHERE {row} = 6")
-    assert tuple(new.execute(f"SELECT s, m, u FROM {table} WHERE {row} = 6").one()) == ({4}, None, None)
+    if source.is_users:
+        times = f"SELECT WRITETIME(s[4]), WRITETIME(s[1]), WRITETIME(m[1]), WRITETIME(u.a) FROM {table} WHERE {row} = 6"
+        assert tuple(new.execute(times).one()) == (LAST_YEAR + 10, LAST_YEAR, LAST_YEAR, LAST_YEAR)
+    else:
+        # A deletion just after the first write removes exactly the elements that were copied with that timestamp.
+        for behind in (connect(source.inside), connect(target.inside)):
+            behind.execute(f"DELETE s, m, u FROM {table} USING TIMESTAMP {LAST_YEAR + 5} WHERE {row} = 6")
+        assert tuple(new.execute(f"SELECT s, m, u FROM {table} WHERE {row} = 6").one()) == ({4}, None, None)
 
     # Each of these makes a resync delete or write on the source at a timestamp that its CDC refuses.
     application = connect(process)
@@ -394,10 +400,7 @@ def test_a_list_arrives_in_order_with_the_ttl_of_each_element(cassandra, target,
 @pytest.fixture
 def pair(source, target, keyspace, scylla, connect):
     """Two ScyllaDB clusters as arguments for `penumbra`, and a session with each."""
-    if all(cluster.is_users and cluster.is_scylla for cluster in (source, target)):
-        clusters = {"source": source, "target": target}
-    else:
-        clusters = {"source": scylla(target), "target": scylla(source)}
+    clusters = {"source": scylla(target), "target": scylla(source)}
     return clusters, connect(clusters["source"]), connect(clusters["target"])
 
 
