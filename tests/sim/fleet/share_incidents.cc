@@ -27,6 +27,13 @@ Row& shared_row(Testbed& bed, const Testbed::Proxy& follower) {
     return row;
 }
 
+/// Starts an INSERT that reaches the primary alone.
+void begin_half_write(Testbed& bed, const Testbed::Proxy& follower, Row& row) {
+    bed.send_slowly(follower.host, bed.shadow().hosts(), Millis(500),
+                    [&row, number = bed.number_of(follower)] { row.insert(number); });
+    bed.cut(follower.host, bed.shadow().hosts());
+}
+
 /// The primary is lost for all but one follower. After the failover, that follower must not read it.
 void fail_over_without(Testbed& bed, const Testbed::Roles& roles, const std::function<void()>& before_failover) {
     const auto &leader = roles.leader, &follower = roles.follower, &other = roles.other;
@@ -41,6 +48,9 @@ void fail_over_without(Testbed& bed, const Testbed::Roles& roles, const std::fun
     });
     bed.await("the new primary takes a write", Seconds(5), [&] { return row.insert(bed.number_of(leader)); });
     row.read(bed.number_of(follower));
+    // The follower may not have its next share yet.
+    bed.wait(Millis(50));
+    row.read(bed.number_of(follower));
 }
 
 void failover_past_follower(Testbed& bed) {
@@ -49,13 +59,16 @@ void failover_past_follower(Testbed& bed) {
     fail_over_without(bed, roles, [&] { bed.isolate(roles.follower); });
 }
 
-/// The follower hears the leader, but cannot read the routes of a migration that tried to begin.
+/// The follower applies one change of the routes at a time, and a slow request delays the first of two.
 void failover_past_routes(Testbed& bed) {
     const auto roles = bed.roles();
     pause_traffic(bed);
-    bed.command({"migration", "create", "cedar", "--tenant", "cedar"});
-    bed.cut(roles.follower.host, {bed.etcd()});
-    bed.command({"switch", "cedar", "--to", "shadow_async"});
+    auto& slow = bed.traffic().add_row(kStillTenant);
+    const auto number = bed.number_of(roles.follower);
+    bed.await("the follower serves", Seconds(5), [&] { return slow.read(number); });
+    if (bed.stored().phase() != routing::Phase::shadow_sync) bed.advance();
+    bed.send_slowly(roles.follower.host, bed.primary().hosts(), Millis(1500), [&slow, number] { slow.read(number); });
+    bed.advance();
     fail_over_without(bed, roles, [] {});
 }
 
@@ -88,23 +101,22 @@ void backdated_write(Testbed& bed) {
 void half_write_without_leader(Testbed& bed) {
     const auto [leader, follower, other] = bed.roles();
     auto& row = shared_row(bed, follower);
-    const Testbed::Hosts lost{leader.host, bed.shadow().hosts().front()};
-    bed.cut(follower.host, lost);
-    row.insert(bed.number_of(follower));
-    bed.open(follower.host, lost);
+    bed.cut(follower.host, {leader.host});
+    begin_half_write(bed, follower, row);
+    bed.wait(Seconds(2));
+    bed.open(follower.host, {leader.host});
     bed.advance();
 }
 
 void follower_dies_between_legs(Testbed& bed) {
-    auto& follower = bed.roles().follower;
+    const auto [leader, follower, other] = bed.roles();
     auto& row = shared_row(bed, follower);
-    bed.cut(follower.host, bed.shadow().hosts());
-    std::thread([&row, number = bed.number_of(follower)] { row.insert(number); }).detach();
-    bed.wait(Millis(10));
+    bed.cut(follower.host, {leader.host});
+    begin_half_write(bed, follower, row);
     bed.kill(follower);
+    bed.open(follower.host, {leader.host, bed.shadow().hosts().front()});
     // The leader notices either the silence or the new process.
     bed.wait(bed.dice().pick<Nanos>({Seconds(1), Seconds(20)}));
-    bed.open(follower.host, bed.shadow().hosts());
     bed.restart(follower);
     bed.wait(Seconds(2));
     bed.advance();
