@@ -25,7 +25,7 @@ void Leg::send(routing::Side to) {
 
 void Leg::abandon() {
     // The leader repeats the write, so no journal entry stands for this attempt.
-    if (request_.flags.is_shared && request_.is_write() && is_pending() && !state_.preparing)
+    if (request_.flags.is_shared && request_.is_write() && is_sent() && !state_.preparing)
         shard_.speculation().abandoned.adopt(side_, *this);
     cancel();
     drop_other();
