@@ -220,7 +220,10 @@ void ClientConnection::refuse_size(const cql::FrameHeader& header) {
 
 bool ClientConnection::handle(const cql::FrameView& frame) {
     const auto stream = frame.header.stream;
-    ++shard_.counters().requests;
+    const auto opcode = frame.header.opcode;
+    const bool is_of_fleet =
+        opcode == cql::Opcode::options && frame.header.has(kForwardedFlag) && shard_.context().on_message;
+    if (!is_of_fleet) ++shard_.counters().requests;
     if (state_ == State::new_) {
         version_ = frame.version();
     } else if (frame.version() != version_) {
@@ -238,8 +241,7 @@ bool ClientConnection::handle(const cql::FrameView& frame) {
                     "the frame is compressed, but no compression was agreed in STARTUP");
         return true;
     }
-    const auto opcode = frame.header.opcode;
-    if (opcode == cql::Opcode::options && frame.header.has(kForwardedFlag) && shard_.context().on_message) {
+    if (is_of_fleet) {
         tells_of_fleet_ = true;
         shard_.tasks().spawn(
             answer_fleet_message(&shard_, this, stream, Bytes(frame.whole.begin(), frame.whole.end())));

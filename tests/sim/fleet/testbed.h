@@ -61,6 +61,7 @@ class Testbed {
 
     // The operator, who turns to the record's leader.
     bool command(const rounds::Words& words, Nanos patience = Seconds(40));
+    std::optional<boost::json::value> get(const std::string& path) { return deployment_.get(path); }
     /// Orders the next step once: a still migration begins to move, and a shadowed one changes its primary.
     bool try_to_advance(Nanos patience = Seconds(40));
     /// Repeats that order until it succeeds.

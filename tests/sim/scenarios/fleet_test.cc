@@ -77,6 +77,42 @@ TEST(Fleet, AHandoverPassesOverAProxyThatHasJustStopped) {
     }
 }
 
+TEST(Fleet, AFollowerServesAShadowedTenantItselfAndStatusCountsIt) {
+    play_in_child(1, Start::shadowed, [](Testbed& bed) {
+        constexpr int kWrites = 300;
+        const auto& follower = bed.roles().follower;
+        const auto counted = [&bed] { return bed.get("/v1/status")->at("requests").at("total").to_number<int>(); };
+        bed.traffic().set_paused(true);
+        bed.wait(Seconds(2));
+        const auto before = counted();
+        auto& row = bed.traffic().add_row(kMovingTenant);
+        int own = 0;
+        for (int i = 0; i < kWrites; ++i) {
+            ASSERT_TRUE(row.insert(bed.number_of(follower)) && row.read(bed.number_of(follower)));
+            own += row.last_sender() == follower.host ? 1 : 0;
+            bed.wait(Millis(20));
+        }
+        EXPECT_GE(own, kWrites * 99 / 100);
+        bed.wait(Seconds(2));
+        EXPECT_NEAR(counted() - before, 2 * kWrites, kWrites / 10);
+    });
+}
+
+TEST(Fleet, ARollingRestartKeepsTheProofWhileFollowersWrite) {
+    for (const std::uint64_t seed : {1, 2}) {
+        play_in_child(seed, Start::shadowed, [](Testbed& bed) {
+            bed.wait(Seconds(3));
+            const auto [leader, follower, other] = bed.roles();
+            for (auto* proxy : {&follower, &leader, &other}) {
+                bed.terminate(*proxy);
+                bed.restart(*proxy);
+                bed.wait(Seconds(3));
+            }
+            EXPECT_TRUE(bed.try_to_advance(Seconds(1))) << "a lost follower would delay it by 15 s";
+        });
+    }
+}
+
 TEST(Fleet, NoRequestFailsWhileEtcdIsAway) {
     play_in_child(1, Start::shadowed, [](Testbed& bed) {
         const auto term = bed.stored().record().term;
