@@ -94,7 +94,8 @@ TEST(Fleet, AFollowerServesAShadowedTenantItselfAndStatusCountsIt) {
         }
         EXPECT_GE(own, kWrites * 99 / 100);
         bed.wait(Seconds(2));
-        EXPECT_NEAR(counted() - before, 2 * kWrites, kWrites / 10);
+        // The proxies also check each other with six requests a second.
+        EXPECT_THAT(counted() - before, testing::AllOf(testing::Ge(2 * kWrites), testing::Le(2 * kWrites + 70)));
     });
 }
 
