@@ -17,7 +17,7 @@ from .backend import Answer, Backend, Catalog
 from .cql import quoted
 from .elements import elements_of
 from .lwt import TableColumn
-from .wire import INVALID, Column, In, Options, Refused, Rows, type_code
+from .wire import INVALID, SERVER_ERROR, Column, In, Options, Refused, Rows, type_code
 
 _BOUND = r"\(mutation_source, partition_region[^)]*\) [<>]= SCYLLA_CLUSTERING_BOUND \('.', ([12])[^)]*\)"
 _SELECT = re.compile(
@@ -81,6 +81,7 @@ async def select(backend: Backend, catalog: Catalog, text: str, values: list[byt
     partition = table.of_kind("partition_key")
     selectors = [quoted(one.name) for one in clustering + partition]
     selectors += ["{0}, WRITETIME({0}), TTL({0})".format(quoted(one.name)) for one in collections]
+    selectors.append(f"token({', '.join(quoted(one.name) for one in partition)})")
     key_size = found[4].count("?")
     answer = await backend.query(
         f"SELECT {', '.join(selectors)} FROM {found[2]}.{found[3]} {found[4]}"
@@ -90,6 +91,9 @@ async def select(backend: Backend, catalog: Catalog, text: str, values: list[byt
     if answer.kind != wire.ROWS:
         return answer
     rows = Rows.read(answer.message).decoded()
+    tokens = [int.from_bytes(row[-1] or b"", "big", signed=True) for row in rows]
+    if tokens != sorted(tokens):  # The server reads an IN in the order of its values, as Cassandra does.
+        raise Refused(SERVER_ERROR, "[validator for mutation_compactor for read] out-of-order token")
     if key_size == len(partition):
         rows = _between(rows, [value if isinstance(value, bytes) else None for value in values[key_size:]])
     fragments: list[Row] = []

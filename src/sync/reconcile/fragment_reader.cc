@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "cql/types/value.h"
 #include "sync/io/neighbours.h"
 #include "sync/rows/row_fragments.h"
 
@@ -17,14 +18,15 @@ namespace {
 
 struct FragmentedRow {
     RowRef row;
+    std::vector<cql::Cell> partition;  ///< the value of each column
+    cluster::Session::LocalReplicas replicas;
     RowFragments fragments = {};
-    cluster::Session::LocalReplicas replicas = {};
     std::set<Endpoint> answered = {};  ///< with fragments of its partition
 
     bool has_quorum() const { return !answered.empty() && answered.size() >= replicas.quorum; }
 };
 /// Rows that one statement reads.
-using FragmentRun = std::span<FragmentedRow>;
+using FragmentRun = std::span<FragmentedRow* const>;
 
 class FragmentReader {
   public:
@@ -34,7 +36,7 @@ class FragmentReader {
     Task<Status> date(std::span<const RowRef> rows, std::vector<RowRef>* undated);
 
   private:
-    std::size_t run_length(FragmentRun rows) const;
+    bool can_follow(const FragmentedRow& last, const FragmentedRow& next) const;
     Task<Status> read_runs(std::span<FragmentedRow> rows);
     Task<Status> read_patiently(FragmentRun run);
     Task<Status> read_quorum(FragmentRun run);
@@ -70,20 +72,20 @@ Status FragmentReader::take(const cql::Rows& answer, const Endpoint& node, Fragm
     std::vector<BytesView> components(shape_->partition_key().size());
     if (!answer.empty() && answer.columns().size() != json_at + 1 + components.size())
         return fail(Errc::malformed, "its fragments have unexpected columns");
-    const bool is_static = run.front().row.key->is_static;
+    const bool is_static = run.front()->row.key->is_static;
     for (const auto fragment : answer) {
         for (std::size_t i = 0; i < components.size(); ++i) components[i] = fragment[json_at + 1 + i].bytes();
         Bytes partition;
         TRY(cql::append_partition_key(components, partition));
         const auto region = fragment[std::size_t{0}].bytes();
         const bool is_row = region.size() == 1 && region[0] == (is_static ? kStaticRegion : kClusteredRegion);
-        for (auto& one : run) {
-            if (one.row.key->partition != partition) continue;
-            one.answered.insert(node);
+        for (auto* one : run) {
+            if (one->row.key->partition != partition) continue;
+            one->answered.insert(node);
             std::size_t at = 0;
             const auto is_next = [&](const Bytes& part) { return equal(part, fragment[++at].bytes()); };
-            if (!is_row || !std::ranges::all_of(one.row.key->clustering, is_next)) continue;
-            TRY(one.fragments.add(*shape_, is_static, text_of(fragment[json_at].bytes())));
+            if (!is_row || !std::ranges::all_of(one->row.key->clustering, is_next)) continue;
+            TRY(one->fragments.add(*shape_, is_static, text_of(fragment[json_at].bytes())));
         }
     }
     return ok();
@@ -98,10 +100,10 @@ Task<Status> FragmentReader::read_halves(FragmentRun run) {
 
 Task<Status> FragmentReader::read_quorum(FragmentRun run) {
     std::vector<const RowKey*> keys;
-    for (const auto& one : run) keys.push_back(one.row.key);
+    for (const auto* one : run) keys.push_back(one->row.key);
     const auto query = plan_fragment_query(*shape_, keys);
     // A tablet may have moved since its replicas were read, so the other nodes follow them.
-    auto nodes = run.front().replicas.nodes;
+    auto nodes = run.front()->replicas.nodes;
     std::ranges::stable_partition(nodes, [this](const Endpoint& node) { return last_replicas_.contains(node); });
     for (const auto& node : work_.pair.from.local_replicas(shape_->table().keyspace, keys.front()->token).nodes) {
         if (std::ranges::count(nodes, node) == 0) nodes.push_back(node);
@@ -123,7 +125,7 @@ Task<Status> FragmentReader::read_quorum(FragmentRun run) {
         }
         CO_TRY(take(read.value(), node, run));
         if (!std::ranges::all_of(run, &FragmentedRow::has_quorum)) continue;
-        last_replicas_ = run.back().answered;
+        last_replicas_ = run.back()->answered;
         co_return ok();
     }
     co_return failure;
@@ -146,41 +148,35 @@ Task<Status> FragmentReader::read_patiently(FragmentRun run) {
     co_return ok();
 }
 
-/// A run has rows on the same replicas, and as many partitions as one statement can name.
-std::size_t FragmentReader::run_length(FragmentRun rows) const {
-    constexpr std::size_t kMaxPartitions = 100;  // the default of max_partition_key_restrictions_per_query
-    const auto& first = rows.front();
-    std::vector<std::set<cql::Cell>> values(shape_->partition_key().size());
-    std::size_t length = 0;
-    for (; length < rows.size(); ++length) {
-        const auto& key = *rows[length].row.key;
-        if (key.is_static != first.row.key->is_static) break;
-        if (length > 0 && key.partition == rows[length - 1].row.key->partition) continue;
-        std::size_t combinations = 1;
-        auto column = values.begin();
-        for (auto& value : shape_->key_values(key.partition, {})) {
-            column->insert(std::move(value));
-            combinations *= (column++)->size();
-        }
-        if (combinations > kMaxPartitions || rows[length].replicas.nodes != first.replicas.nodes) break;
-    }
-    return length;
+/// Whether one statement can name both rows. `next` is later in the table's order.
+///
+/// The server reads the partitions of an IN in the order of their values, and fails with an internal error unless their
+/// tokens ascend too (dump_mutations in replica/mutation_dump.cc). IN on two columns would name other partitions.
+bool FragmentReader::can_follow(const FragmentedRow& last, const FragmentedRow& next) const {
+    if (last.row.key->is_static != next.row.key->is_static || last.replicas.nodes != next.replicas.nodes) return false;
+    const auto [a, b] = std::ranges::mismatch(last.partition, next.partition);
+    if (a == last.partition.end()) return true;
+    return a + 1 == last.partition.end() &&
+           std::is_lt(cql::compare_values(*shape_->partition_key().back().type, cql::view_of(*a).bytes(),
+                                          cql::view_of(*b).bytes()));
 }
 
+/// Each row joins the first run that it can follow. N partitions in a random order make about 2 * sqrt(N) runs.
 Task<Status> FragmentReader::read_runs(std::span<FragmentedRow> rows) {
-    std::vector<Task<Status>> reads;
-    for (auto left = rows; !left.empty();) {
-        const auto run = left.first(run_length(left));
-        left = left.subspan(run.size());
-        if (!last_replicas_.empty()) {
-            reads.push_back(read_patiently(run));
-            continue;
-        }
-        // The first answer is the probe of the statement and of its format.
-        AWAIT_OK(read_patiently(run));
+    constexpr std::size_t kRunsAtOnce = 32;
+    std::vector<std::vector<FragmentedRow*>> runs;
+    for (auto& one : rows) {
+        const auto run = std::ranges::find_if(runs, [&](const auto& some) { return can_follow(*some.back(), one); });
+        (run == runs.end() ? runs.emplace_back() : *run).push_back(&one);
     }
-    auto done = co_await all_succeed(std::move(reads));
-    co_return done;
+    for (std::size_t next = 0; next < runs.size();) {
+        // The first answer is the probe of the statement and of its format.
+        const auto count = last_replicas_.empty() ? 1 : kRunsAtOnce;
+        std::vector<Task<Status>> reads;
+        while (next < runs.size() && reads.size() < count) reads.push_back(read_patiently(runs[next++]));
+        AWAIT_OK(all_succeed(std::move(reads)));
+    }
+    co_return ok();
 }
 
 bool FragmentReader::date_row(const FragmentedRow& one, const RowImage& later) const {
@@ -203,13 +199,9 @@ Task<Status> FragmentReader::date(std::span<const RowRef> rows, std::vector<RowR
     for (const auto& row : rows) {
         auto replicas =
             co_await work_.pair.from.find_replicas(shape_->table().keyspace, shape_->table().name, row.key->token);
-        all.push_back({row, {}, std::move(replicas)});
+        all.push_back({row, shape_->key_values(row.key->partition, {}), std::move(replicas)});
     }
-    std::ranges::stable_partition(all, [](const FragmentedRow& one) { return one.row.key->is_static; });
     AWAIT_OK(read_runs(all));
-    std::ranges::sort(all, [this](const FragmentedRow& a, const FragmentedRow& b) {
-        return std::is_lt(shape_->compare(*a.row.key, *b.row.key));
-    });
     if (has_given_up_) {
         undated->insert(undated->end(), rows.begin(), rows.end());
         co_return ok();

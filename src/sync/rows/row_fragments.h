@@ -21,8 +21,8 @@ struct FragmentQuery {
 inline constexpr std::size_t kMaxFragments = 2000;
 inline constexpr std::uint8_t kStaticRegion = 1, kClusteredRegion = 2;
 
-/// For rows that are all static or all not. The server reads each combination of their partition key's columns, since
-/// token() does not work here (scylladb#18768). The answer has at most kMaxFragments rows.
+/// For rows that are all static or all not, and whose partitions ascend both by value and by token. It names them with
+/// IN, since token() does not work here (scylladb#18768). The answer has at most kMaxFragments rows.
 FragmentQuery plan_fragment_query(const TableShape& shape, std::span<const RowKey* const> keys);
 
 /// The fragments of one row from several sources and replicas. They give times to elements that an ordinary read has

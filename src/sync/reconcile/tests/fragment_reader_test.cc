@@ -1,5 +1,7 @@
 #include "sync/reconcile/fragment_reader.h"
 
+#include <algorithm>
+
 #include <fmt/format.h>
 #include <gtest/gtest.h>
 
@@ -67,16 +69,20 @@ class FragmentReplicas : public ::testing::Test {
         rows.add(BytesView(std::move(set).finish()));
         return testing::answered(rows);
     }
+    std::vector<RowRef> date(const std::vector<RowRef>& rows) {
+        const auto undated = loop.run<Result<std::vector<RowRef>>>([&] {
+            work = std::make_unique<Work>(Pair{from, to, traffic, range_lock, routing::ScopeId(1), {}, ""},
+                                          WorkOptions(), *stop);
+            return date_by_fragments(work.get(), TableShape::make(table, table, {}, "").value(), rows);
+        });
+        return undated.value();
+    }
     /// The write time that the element gets.
     std::optional<std::int64_t> dated() {
         const RowKey key{cql::murmur3_token(seven), seven, false, {}};
         RowImage image{{{0, true, seven, {}, std::nullopt, 0}}, {}};
-        const auto undated = loop.run<Result<std::vector<RowRef>>>([&] {
-            work = std::make_unique<Work>(Pair{from, to, traffic, range_lock, routing::ScopeId(1), {}, ""},
-                                          WorkOptions(), *stop);
-            return date_by_fragments(work.get(), TableShape::make(table, table, {}, "").value(), {{&key, &image}});
-        });
-        EXPECT_EQ(undated.value().empty(), image.cells[0].written.has_value());
+        const auto undated = date({{&key, &image}});
+        EXPECT_EQ(undated.empty(), image.cells[0].written.has_value());
         return image.cells[0].written;
     }
 
@@ -107,6 +113,33 @@ TEST_F(FragmentReplicas, TheReplicasOfATabletAreAskedFirstAndOtherNodesIfItHasMo
     EXPECT_EQ(from.sent_at.size(), 2U);
     written = {30, 0, 0, 20};
     EXPECT_EQ(dated(), 30);
+}
+
+TEST_F(FragmentReplicas, AStatementNamesOnlyPartitionsWhoseValuesAndTokensAscendTogether) {
+    std::vector<RowKey> by_value;
+    for (int k = 1'000'000; k < 1'000'100; ++k)
+        by_value.push_back({cql::murmur3_token(cql::encode_int(k)), cql::encode_int(k), false, {}});
+    RowImage image{{{0, true, seven, {}, std::nullopt, 0}}, {}};
+    std::vector<RowRef> rows;
+    rows.reserve(by_value.size());
+    for (const auto& key : by_value) rows.push_back({&key, &image});
+    std::ranges::sort(rows, {}, [](const RowRef& row) { return row.key->token; });
+
+    std::size_t named = 0;
+    from.replicas.nodes.resize(1);
+    from.answer = [](const auto&) { return Result<cql::Rows>(cql::Rows()); };
+    from.on_send = [&] {
+        from.reply = fragments_at(0);
+        std::vector<cql::Token> tokens;
+        for (const auto& key : by_value) {
+            if (!std::ranges::search(from.sent, key.partition).empty()) tokens.push_back(key.token);
+        }
+        EXPECT_TRUE(std::ranges::is_sorted(tokens));
+        named += tokens.size();
+    };
+    date(rows);
+    EXPECT_EQ(named, by_value.size());
+    EXPECT_LE(from.sent_at.size(), 20U);
 }
 
 TEST_F(FragmentReplicas, ARefusalLeavesTheRowToTheRules) {
