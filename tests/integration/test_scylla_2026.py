@@ -574,7 +574,7 @@ def test_a_verify_reports_a_row_that_only_one_cluster_has_expired(source, target
         for k, ends in enumerate((1, now + 3600, now - 1)):
             application.execute(f"INSERT INTO {keyspace}.a (system_domain_id, k, ends) VALUES ({TENANT}, {k}, {ends})")
         eventually(lambda: old.execute(f"SELECT k FROM {keyspace}.a").all() == [(0,), (1,)], "the row expires")
-        with pytest.raises(CommandFailed, match="k = 2"):
+        with pytest.raises(CommandFailed, match="k=2"):
             process.cli("verify", "acme")
 
 
