@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "base/capacities.h"
 #include "base/inject.h"
 #include "runtime/async.h"
 #include "sync/io/requester.h"
@@ -15,8 +16,6 @@ namespace penumbra::control {
 
 namespace {
 
-/// Eight tables are in memory at once.
-constexpr std::size_t kMostRows = 20'000;
 constexpr std::size_t kMostLookups = 256;
 constexpr std::size_t kMostValues = 32;
 constexpr auto kNoStamp = std::numeric_limits<std::int64_t>::min();
@@ -127,7 +126,7 @@ class StampReader {
   private:
     static cluster::QueryOptions page_options() {
         cluster::QueryOptions options;
-        options.page_size = 2500;
+        options.page_size = static_cast<std::int32_t>(capacities().first_look_rows / 8 + 1);
         options.by = Deadline::in(Shard::here().clock(), Seconds(5));
         return options;
     }
@@ -189,14 +188,15 @@ Task<Result<TargetRows>> find_later_write(cluster::Session* source, cluster::Ses
                                           routing::TenantColumns columns) {
     const StampReader reader(table);
     RowSample on_source, on_target;
-    auto budget = kMostRows;
+    const auto most_rows = capacities().first_look_rows;
+    auto budget = most_rows;
     AWAIT_VALUE(const auto target_horizon, reader.read(target, nullptr, &budget, &on_target));
     if (on_target.partitions.empty()) co_return TargetRows::not_later;
-    budget = kMostRows;
+    budget = most_rows;
     AWAIT_VALUE(const auto source_horizon, reader.read(source, nullptr, &budget, &on_source));
     // The target may have only a few partitions of a large source.
     bool is_whole = target_horizon == kWholeRing;
-    budget = kMostRows;
+    budget = most_rows;
     std::size_t lookups = 0;
     for (const auto& [key, partition] : on_target.partitions) {
         const bool is_read = partition.token < source_horizon;

@@ -181,7 +181,10 @@ Task<Status> Sampler::run_pass(PassPtr pass, SampleSize size) {
     const auto budget = budget_of(size);
     if (size == SampleSize::thin) tables.resize(std::min(tables.size(), budget.of_all / budget.of_table));
     const auto points = points_for(tables, size);
+    const bool follows_loss = pass->lost_token.has_value();
     auto sampled = co_await sweep(pass.get(), tables, points);
+    // The next sample looks for a new loss in all tables, which is more urgent than the largest ones.
+    if (pass->reads.is_paced && pass->has_loss && !follows_loss) co_return sampled;
     // A dry run and a failover do not wait for the largest tables.
     const bool has_time = (pass->reads.is_paced || pass->precedes_switch) && !INJECT("sync.sample_tables_alike");
     auto largest = has_time && points < kRangePoints ? thin_tables(std::move(tables), points) : Tables();

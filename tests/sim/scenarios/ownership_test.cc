@@ -6,6 +6,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "base/capacities.h"
 #include "cql/types/token.h"
 #include "sim/os/network.h"
 #include "sim/scenarios/scenario.h"
@@ -195,8 +196,9 @@ TEST(EmptyState, OneChangedRowAmongThousandsIsSeen) {
     });
 }
 
-/// The first 21,000 rows of the ring are equal on these clusters, and the row of acme follows them.
+/// These clusters get more equal rows than a first start compares. The row of acme follows them, on both clusters.
 void fill_large_ledger(World& world, std::initializer_list<Side> sides) {
+    set_capacities({.first_look_rows = 100});
     std::vector<std::string> tenants;
     for (int n = 0; tenants.size() < 21; ++n) {
         auto name = fmt::format("t{}", n);
@@ -207,8 +209,8 @@ void fill_large_ledger(World& world, std::initializer_list<Side> sides) {
         world.site(side).execute(ledger_entry("acme", 1) + " USING TIMESTAMP 5");
     }
     for (const auto side : sides) {
-        for (int row = 0; row < 21'000; ++row)
-            world.site(side).execute(ledger_entry(tenants[row / 1000], row % 1000) + " USING TIMESTAMP 5");
+        for (int row = 0; row < 210; ++row)
+            world.site(side).execute(ledger_entry(tenants[row / 10], row % 10) + " USING TIMESTAMP 5");
     }
 }
 

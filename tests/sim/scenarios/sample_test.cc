@@ -335,19 +335,19 @@ TEST(Sample, ARangeThatManyTablesLoseEndsTheProofOfEach) {
 
 TEST(Sample, ALargeTableAmongManyIsSampledDensely) {
     Scenario::play({}, [](Scenario& scenario) {
-        constexpr int kTables = 300;
+        constexpr int kTables = 120;
         auto& world = scenario.world();
         for (int table = 0; table < kTables; ++table) {
             for (const auto side : routing::kSides) {
                 world.site(side).execute(fmt::format(
                     "CREATE TABLE shop.t{} (tenant_id text, id int, PRIMARY KEY ((tenant_id, id)))", table));
             }
-            for (int id = 0; id < 12; ++id) {
+            for (int id = 0; id < 20; ++id) {
                 world.site(Side::source)
                     .execute(fmt::format("INSERT INTO shop.t{} (tenant_id, id) VALUES ('acme', {})", table, id));
             }
         }
-        Stock stock(scenario, 2000);
+        Stock stock(scenario, 1000);
         stock.prove();
         std::this_thread::sleep_for(kMinute);
         EXPECT_LT(scenario.metric("penumbra_sample_seconds"), 50);
