@@ -235,6 +235,20 @@ TEST(LostWrites, ATimedOutWriteToTheirRowDoesNotHideThem) {
     }
 }
 
+TEST(LostWrites, TheFollowUpOfAnAcknowledgedWriteDoesNotHideItsLoss) {
+    Scenario::play({}, [](Scenario& scenario) {
+        Standby standby(scenario);
+        scenario.set_links(Side::target, network::blackhole);
+        standby.write({update("feeds", "events = events + [42]", 1)});
+        scenario.set_links(Side::target, network::reset);
+        scenario.set_links(Side::target, network::open);
+        Scenario::await("the replay", Seconds(12), [&] { return scenario.migration("acme").pending == 0; });
+        standby.restart(Side::source, Seconds(18));
+        standby.await_choice();
+        EXPECT_THAT(standby.rows_on(Side::target), HasSubstr("42"));
+    });
+}
+
 TEST(LostWrites, ATimedOutWriteThatThePrimaryAppliedIsNone) {
     for (const auto& timed_out :
          {update("feeds", "events = events + [7]", 1), update("feeds", "events = events - [1]", 1),
