@@ -106,13 +106,13 @@ EVENTS = EVERYDAY | {
 }
 
 
-def await_ready(standby: Standby, figures: Figures) -> float:
+def await_ready(standby: Standby, figures: Figures, may_lose_writes: bool) -> float:
     """Returns the time from which the standby has stayed ready."""
     began = since = time.monotonic()
     while time.monotonic() < since + STAYS_READY:
         if not standby.is_ready():
             # A node that is killed can lose its last 100 ms of writes. The operator keeps the primary all the same.
-            if standby.health().get("divergence") and standby.health()["next_action"] == "failover":
+            if may_lose_writes and standby.health().get("next_action") == "failover":
                 figures["primary_lost_writes"] = True
                 standby.proxy.cli("verify", MIGRATION, "--in-doubt", "--discard-newer")
             since = time.monotonic()
@@ -141,7 +141,8 @@ def measure_event(standby: Standby, name: str) -> Figures:
         standby.proxy.cli("verify", MIGRATION, "--repair", "--in-doubt")
     if name == LOST_MACHINE:
         figures["failover"] = failover_verdict(standby)
-    figures["seconds_not_ready"] = round(await_ready(standby, figures) - ended, 1)
+    ready_at = await_ready(standby, figures, may_lose_writes=name == "power_loss_of_source")
+    figures["seconds_not_ready"] = round(ready_at - ended, 1)
     read = standby.rows_read() - read_before
     for figure, counter in (("rows_read_share", "background"), ("sampled_share", "sample")):
         rows = max(read[f'penumbra_{counter}_rows_read_total{{cluster="{side}"}}'] for side in standby.clusters)

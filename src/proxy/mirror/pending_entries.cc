@@ -40,6 +40,15 @@ void raise_floors(ShardServices& shard, const ClientRequest& request, const Writ
     }
 }
 
+/// Replaces `head` with the footprint of a write that has no outcome yet.
+void encode_early_footprint(const ClientRequest& request, Bytes& head) {
+    auto footprint = footprint_of(request, {});
+    // The shadow gets any other write only after the primary has confirmed it.
+    footprint.may_be_on_shadow |= request.traits.mirroring == Mirroring::exact;
+    head.clear();
+    footprint.append_to(head);
+}
+
 }  // namespace
 
 bool has_unrepeatable_values(const ClientRequest& request, const ShardServices& shard) {
@@ -58,8 +67,10 @@ std::size_t append_follow_ups_ahead(ShardServices& shard, const ClientRequest& r
     JournalEntries builder(request, unsent, Shard::here().clock(), shard.scratch());
     const auto entries = builder.resyncs();
     for (const auto& entry : entries) {
-        for (const auto scope : scopes)
-            follow_ups.append(shadow, scope, follow_ups.terms(), builder.payload(entry), done);
+        Bytes payload;
+        encode_early_footprint(request, payload);
+        Writer(payload).raw(builder.payload(entry));
+        for (const auto scope : scopes) follow_ups.append(shadow, scope, follow_ups.terms(), BytesView(payload), done);
     }
     return entries.size() * scopes.size();
 }
@@ -74,10 +85,11 @@ bool PendingEntries::append_intents() {
     JournalEntries builder(request_, unsent, Shard::here().clock(), shard_.scratch());
     const auto entries = builder.resyncs();
     progress_.intents_in_flight = entries.size() * scopes.size();
+    encode_early_footprint(request_, head_);
     for (const auto scope : scopes) {
         for (const auto& entry : entries) {
             shard_.context().journal->append(
-                stream, scope.value(), builder.payload(entry),
+                stream, scope.value(), {head_, builder.payload(entry)},
                 [this](Result<journal::EntryId> appended) { on_intent(std::move(appended)); });
         }
     }

@@ -259,7 +259,8 @@ Task<void> Sampler::keep_verifying() {
         co_await options_.periods_changed->wait_until(Deadline::never(), is_on, &stop_);
         const auto seen = Notifier::version_of(notifiers);
         auto due = Shard::here().now() + options_.verify_period();
-        const auto tables = tables_of(*new_pass(context_.scopes(), SampleSize::regular, true));
+        // In random order, so that restarts do not keep it at the first tables.
+        const auto tables = tables_of(*new_pass(context_.scopes(), SampleSize::regular, false));
         for (const auto& name : tables) {
             const auto period = options_.verify_period();
             const auto now = Shard::here().now();
