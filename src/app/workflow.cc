@@ -250,11 +250,6 @@ Task<Status> Workflow::start_upkeep() {
     };
     schema_keeper_ = std::make_unique<schema::SchemaKeeper>(context_.schema_context(), std::move(keeping));
     AWAIT_OK(schema_keeper_->start());
-    if (store_->outlives_directory()) {
-        table_list_ = std::make_unique<control::TableList>(coordinator_->book(), evidence_.recent_writes->tables(),
-                                                           with_.write_keeper->tables_changed(), *context_.owed_schema);
-        table_list_->start();
-    }
     // What was loaded since the first router was made told nobody, and a table unknown to routing is not shadowed.
     co_await on_schema();
 
@@ -480,7 +475,6 @@ Task<void> Workflow::stop_commands() {
     detaching.spawn(stop_rollouts());
     if (admin_) detaching.spawn(admin_->detach());
     if (usage_keeper_) detaching.spawn(usage_keeper_->stop());
-    if (table_list_) detaching.spawn(table_list_->stop());
     if (statement_trimmer_) detaching.spawn(statement_trimmer_->stop());
     if (work_ && work_->sampler) detaching.spawn(stop_sampler());
     if (schema_keeper_) co_await schema_keeper_->stop();

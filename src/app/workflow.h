@@ -13,7 +13,6 @@
 #include "control/readiness/statement_trimmer.h"
 #include "control/readiness/usage_keeper.h"
 #include "control/set_aside.h"
-#include "control/store/table_list.h"
 #include "member/lease_links.h"
 #include "member/membership.h"
 #include "proxy/proxy.h"
@@ -132,7 +131,6 @@ class Workflow {
     std::unique_ptr<control::Coordinator> coordinator_;
     std::optional<ReplayLink> replay_link_;
     std::unique_ptr<control::UsageKeeper> usage_keeper_;
-    std::unique_ptr<control::TableList> table_list_;  ///< null unless a single process has its state in etcd
     std::unique_ptr<control::StatementTrimmer> statement_trimmer_;
     std::unique_ptr<schema::SchemaKeeper> schema_keeper_;
     std::unique_ptr<schema::SchemaCopy> schema_copy_;

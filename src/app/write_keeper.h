@@ -20,8 +20,6 @@ class WriteKeeper {
     WriteKeeper(const WriteKeeper&) = delete;
 
     sync::RecentWrites& writes() { return writes_; }
-    /// Notified when a table may have been written for the first time.
-    const Notifier& tables_changed() const { return tables_changed_; }
     /// The arguments must outlive stop().
     void start(proxy::ProxyContext& context, proxy::Proxy& proxy, Shard& background);
     /// Returns when the file has the tables that have been written so far.

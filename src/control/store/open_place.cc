@@ -1,7 +1,6 @@
 #include "control/store/open_place.h"
 
 #include <algorithm>
-#include <sstream>
 
 #include <fmt/format.h>
 
@@ -48,21 +47,9 @@ Result<bool> check_journal(const StatePlace& place, const RoutingState& state, c
     if (place.journal_is_lost) return true;
     return fail(Errc::conflict,
                 fmt::format("{}: pending writes may exist only in the journal of {}; start Penumbra there, or copy "
-                            "that directory here and use it as --data. If it is lost, use --force with a --reason. "
-                            "Penumbra then repairs the tables that were being written. If that proxy has served "
-                            "without etcd before its loss, run `penumbra verify --repair` for every migration",
+                            "that directory here and use it as --data. If it is lost, use --force with a --reason, "
+                            "then run `penumbra verify --repair` for every migration",
                             to_string(place), other_journal));
-}
-
-/// What the TableList of that run has stored. Nothing if the list is of another run, or damaged.
-Result<std::optional<sync::AnnouncedTables>> listed_tables(Backend& backend, const std::string& run) {
-    TRY(const auto rows, backend.scan(kWrittenTablesNote));
-    TRY(const auto text, read_note(rows, kWrittenTablesNote));
-    std::istringstream in(text);
-    if (std::string writer; !(in >> writer) || writer != run) return std::nullopt;
-    sync::AnnouncedTables tables;
-    for (std::uint32_t table = 0; in >> table;) tables.open.emplace(table);
-    return in.eof() ? std::optional(std::move(tables)) : std::nullopt;
 }
 
 /// `last` has the partitions of the unfinished writes, or else their scopes or their tables, or nothing.
@@ -79,13 +66,12 @@ Status record_crash(const OpenPlace& opened, const TableRecords& tables, const s
     Batch batch;
     const auto now = Clock::system().wall_micros();
     opened.migrations->update_all(batch, [&](Migration& migration) {
-        const auto rows = unfinished.of(migration.id, migration.scope);
-        constexpr auto kWhyLost = "the journal of another proxy may have had pending writes";
-        if (lacks_journal) apply(migration, event::WritesLost{kWhyLost, false, rows}, now);
+        if (lacks_journal)
+            apply(migration, event::WritesLost{"the journal of another proxy may have had pending writes"}, now);
         const auto number = migration.id.value() % sync::RecordedWrite::kScopes;
         if (last.unfinished_scopes && !last.unfinished_scopes->contains(number)) return;
         constexpr auto kWhy = "penumbra did not shut down cleanly, so a request may have reached only one cluster";
-        apply(migration, event::WriterDied{kWhy, rows}, now);
+        apply(migration, event::WriterDied{kWhy, unfinished.of(migration.id, migration.scope)}, now);
     });
     return opened.rows->commit(std::move(batch), RowStore::Write::recovery);
 }
@@ -124,15 +110,13 @@ Result<OpenPlace> open_place(const StatePlace& place, storage::StateDirectory& d
     TRY(auto rows, backend->routing_rows());
     TRY(auto state, checked_state(place, rows, purpose));
     bool lacks_journal = false;
-    auto last = leads ? sync::LastWrites() : sync::LastWrites::of_previous(directory);
     if (not_taken) {
         TRY(lacks_journal, check_journal(place, state, not_taken->other_journal()));
         const auto& last_run = not_taken->last_run();
         if (lacks_journal || (!last_run.empty() && last_run != storage::without_device(directory.previous_run()))) {
             // The directory is as its own last process has left it, so the later one had another journal.
-            lacks_journal |= std::exchange(last, {}).tables.has_value();
+            lacks_journal |= sync::LastWrites::of_previous(directory).tables.has_value();
             directory.mark_outdated();
-            TRY(last.tables, listed_tables(*backend, last_run));
         }
         TRY(not_taken->take());
     }
@@ -140,7 +124,7 @@ Result<OpenPlace> open_place(const StatePlace& place, storage::StateDirectory& d
     opened.rows = std::make_unique<RowStore>(std::move(backend), std::move(rows));
     opened.migrations = std::make_unique<MigrationStore>(*opened.rows, std::move(state.migrations));
     if (!leads && (lacks_journal || opened.rows->backend().was_cut_off())) {
-        TRY(record_crash(opened, state.tables, last, lacks_journal));
+        TRY(record_crash(opened, state.tables, sync::LastWrites::of_previous(directory), lacks_journal));
     }
     return opened;
 }

@@ -29,7 +29,7 @@ inline constexpr std::string_view kEpochNote = "notes/epoch", kVersionNote = "no
 inline constexpr std::string_view kRolloutNotes = "notes/rollout:", kCleanupNotes = "notes/cleanup:";
 /// Outside kRoutingRanges, so that followers do not read them.
 inline constexpr std::string_view kUsageNoteRows = "notes/application_usage:";
-inline constexpr std::string_view kTakeoversNote = "notes/assessments", kWrittenTablesNote = "notes/announced_tables";
+inline constexpr std::string_view kTakeoversNote = "notes/assessments";
 
 struct KeyRange {
     std::string_view from, to;

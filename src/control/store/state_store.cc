@@ -308,16 +308,6 @@ Status StateStore::set_takeovers(std::string_view text) {
     return state_->commit({.changes = {note_change(kTakeoversNote, text)}}, RowStore::Write::in_steps);
 }
 
-bool StateStore::outlives_directory() const {
-    return state_->keeps_copy;
-}
-
-Status StateStore::set_written_tables(const sync::TableKeys& tables) {
-    auto text = storage::without_device(directory().run());
-    for (const auto table : tables) text += fmt::format(" {}", table.value());
-    return state_->commit({.changes = {note_change(kWrittenTablesNote, text)}});
-}
-
 Result<Adjustments> StateStore::adjustments() {
     return adjustments_in(state_->rows.routing());
 }

@@ -23,7 +23,6 @@
 #include "storage/disk_room.h"
 #include "storage/state_directory.h"
 #include "sync/evidence/observations.h"
-#include "sync/evidence/written_tables.h"
 #include "sync/rows/report.h"
 #include "sync/throttle/job_pace.h"
 
@@ -114,10 +113,6 @@ class StateStore {
     /// The text of the Takeovers.
     Result<std::string> takeovers();
     Status set_takeovers(std::string_view text);
-    /// Whether a successor may get the state without the directory, and without a fleet.
-    bool outlives_directory() const;
-    /// See TableList.
-    Status set_written_tables(const sync::TableKeys& tables);
 
     Result<Adjustments> adjustments();
     Status put_adjustment(const Adjustment& adjustment);

@@ -128,21 +128,6 @@ TEST(RecentWrites, ARebootCostsTheWrittenTables) {
     });
 }
 
-TEST(RecentWrites, ALostDirectoryCostsTheWrittenTables) {
-    Scenario::play({"etcd_state"}, [](Scenario& scenario) {
-        TwoTables tables(scenario);
-        auto& proxy = scenario.deployment().proxies().front();
-        tables.interrupt_write([&] {
-            std::this_thread::sleep_for(Seconds(3));  // The write is acknowledged, and pending.
-            proxy.host.lose_disk();
-        });
-        std::this_thread::sleep_for(Seconds(15));  // Its lease ends.
-        scenario.deployment().launch(proxy, {"--force", "--reason", "the disk is lost"});
-        scenario.deployment().start_all();
-        expect_only_notes(tables.await_repair());
-    });
-}
-
 TEST(RecentWrites, ALostLeaderCostsTheWrittenTables) {
     Scenario::play({"fleet"}, [](Scenario& scenario) {
         TwoTables tables(scenario);

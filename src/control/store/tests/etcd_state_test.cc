@@ -281,33 +281,6 @@ TEST(EtcdState, AJournalThatIsElsewhereIsMissed) {
     EXPECT_NE(StateStore::open(forced).value().migrations().value().at(0).verify.outdated, "");
 }
 
-TEST(EtcdState, OnlyTheLastOwnersListOfTablesNarrowsTheLossOfItsJournal) {
-    for (const bool has_later_owner : {false, true}) {
-        const TempDirectory here, there;
-        const auto* name = has_later_owner ? "stale-list" : "list";
-        const auto first = place_in(EtcdServer::shared(), here, name);
-        {
-            auto store = StateStore::open(first).value();
-            auto acme = store.create(named("acme")).value();
-            acme.phase = Phase::shadow_sync;
-            ASSERT_TRUE(store.advance(acme));
-            JobRecord job;
-            job.kind = JobKind::verify;
-            job.scope = acme.id;
-            acme.verify.state = VerifyState::clean;
-            ASSERT_TRUE(store.begin_job(job, acme));
-            ASSERT_TRUE(store.set_written_tables({}));
-        }
-        if (has_later_owner) {
-            ASSERT_TRUE(StateStore::open(first));
-        }
-        auto second = place_in(EtcdServer::shared(), there, name);
-        second.journal_is_lost = true;
-        EXPECT_EQ(StateStore::open(second).value().migrations().value().at(0).verify.outdated.empty(),
-                  !has_later_owner);
-    }
-}
-
 TEST(EtcdState, ADirectoryWhoseCopyHasServedSinceKnowsNothing) {
     const TempDirectory here, there;
     const auto first = place_in(EtcdServer::shared(), here, "outdated");
