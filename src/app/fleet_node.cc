@@ -142,8 +142,8 @@ Task<void> FleetNode::take_first_look() {
     const auto target = with_->context.cluster(routing::Side::target).session();
     control::FirstLook look({source.get(), target.get()}, with_->tenant_columns());
     before_leader_.first_look = control::ServiceRecord::Look::due;
-    auto looking = look.advance(Deadline::in(Shard::here().clock(), control::FirstLook::kAtStart), &before_leader_);
-    co_await std::move(looking);
+    auto looking = look.advance(Deadline::in(Shard::here().clock(), control::FirstLook::kAtStart));
+    before_leader_.unconfirmed = co_await std::move(looking);
 }
 
 Task<Result<std::string>> FleetNode::answer(fleet::MemberId from, Bytes call) {
@@ -297,8 +297,7 @@ routing::Closures FleetNode::closures() const {
     const auto columns = tenant_columns_.value_or(with_->tenant_columns());
     auto closed = control::disputed_tables(state().tables, schemas(), columns, stored);
     std::ranges::move(undecided_tables(), std::back_inserter(closed));
-    const bool is_state_empty =
-        !state().default_phase && (!before_leader_.unconfirmed.empty() || !before_leader_.unchecked.empty());
+    const bool is_state_empty = !state().default_phase && !before_leader_.unconfirmed.empty();
     return control::closures_of(is_state_empty ? before_leader_ : state().service, std::move(closed), stored);
 }
 

@@ -78,8 +78,6 @@ struct Capacities {
     std::size_t scan_rows_per_partition = 64;
     /// Partition keys that a scan must have listed before it may read token ranges for a large share. At least 1.
     std::size_t scan_sample_keys = 32;
-    /// Rows of a table that a start with an empty state compares, for eight tables at once. At least 1.
-    std::size_t first_look_rows = 20'000;
 };
 
 /// Any thread.

@@ -8,7 +8,6 @@ namespace {
 
 bool includes(ClosedTable::Rows rows, const Route& route) {
     if (rows == ClosedTable::Rows::of_no_migration) return route.scope == kDefaultScope;
-    if (rows == ClosedTable::Rows::source_only) return route.phase == Phase::source_only;
     return rows == ClosedTable::Rows::all || rows == ClosedTable::rows_on(primary_of(route.phase));
 }
 

@@ -17,7 +17,6 @@ struct ClosedTable {
         on_source,        ///< those whose primary is the source
         on_target,        ///< those whose primary is the target
         of_no_migration,  ///< those of the default scope
-        source_only,      ///< those in that phase
     };
 
     static constexpr Rows rows_on(Side side) { return side == Side::source ? Rows::on_source : Rows::on_target; }

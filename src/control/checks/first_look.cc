@@ -2,9 +2,8 @@
 
 #include <algorithm>
 
-#include <fmt/format.h>
-
 #include "base/inject.h"
+#include "control/checks/row_sample.h"
 #include "sync/io/requester.h"
 
 namespace penumbra::control {
@@ -25,21 +24,13 @@ std::optional<cql::Table> common_part(const Schemas& schemas, const TableName& n
 
 }  // namespace
 
-void FirstLook::note(const cql::Table& table, TargetRows rows, ServiceRecord& record) const {
-    if (rows == TargetRows::not_later || INJECT("control.trust_empty_state")) return;
-    const bool is_later = rows == TargetRows::later;
-    if (!(is_later ? record.unconfirmed : record.unchecked).insert(table.keyspace).second) return;
-    log_.error(fmt::format("the state is new, but the target has {}, so tenants may have moved. The keyspace is not "
-                           "served; see `penumbra check`",
-                           is_later ? "later writes than the source" : "rows of a table that is too large to compare"),
-               {kv("table", table.cql_name())});
-}
-
-Task<void> FirstLook::advance(Deadline by, ServiceRecord* record, std::function<bool(const cql::Table&)> is_explained) {
+Task<std::set<std::string>> FirstLook::advance(Deadline by, std::function<bool(const cql::Table&)> is_explained) {
     constexpr std::size_t kTablesAtOnce = 8;
     constexpr int kAttempts = 3;
+    constexpr Seconds kTableTimeout{5};
+    std::set<std::string> moved;
     const Schemas schemas{sessions_[0]->schema(), sessions_[1]->schema()};
-    if (!schemas[0] || !schemas[1]) co_return;
+    if (!schemas[0] || !schemas[1]) co_return moved;
     if (!open_) {
         open_.emplace();
         for (const auto& name : user_tables({schemas[0], nullptr})) open_->push_back({name});
@@ -47,13 +38,13 @@ Task<void> FirstLook::advance(Deadline by, ServiceRecord* record, std::function<
     const auto is_wanted = [&](const cql::Table& table) { return !is_explained || !is_explained(table); };
     do {
         std::vector<std::pair<OpenTable, cql::Table>> asked;
-        std::vector<Task<Result<TargetRows>>> looks;
+        std::vector<Task<Result<bool>>> looks;
         for (; !open_->empty() && looks.size() < kTablesAtOnce; open_->pop_front()) {
             const auto table = common_part(schemas, open_->front().name);
-            if (!table || !is_wanted(*table)) continue;
-            if (record->unconfirmed.contains(table->keyspace) || record->unchecked.contains(table->keyspace)) continue;
+            if (!table || moved.contains(table->keyspace) || !is_wanted(*table)) continue;
             asked.emplace_back(open_->front(), *table);
-            looks.push_back(find_later_write(sessions_[0], sessions_[1], *table, columns_));
+            const auto table_by = Deadline::in(Shard::here().clock(), kTableTimeout);
+            looks.push_back(find_later_write(sessions_[0], sessions_[1], *table, columns_, table_by));
         }
         const auto answers = co_await when_all(std::move(looks));
         for (std::size_t at = 0; at < asked.size(); ++at) {
@@ -64,11 +55,16 @@ Task<void> FirstLook::advance(Deadline by, ServiceRecord* record, std::function<
             } else if (!answer) {
                 log_.warn("the state is new, and a table cannot be checked for rows that have moved to the target",
                           {kv("table", table.cql_name()), kv("error", answer.error())});
-            } else if (is_wanted(table)) {
-                note(table, answer.value(), *record);
+            } else if (answer.value() && is_wanted(table) && !INJECT("control.trust_empty_state")) {
+                log_.error(
+                    "the state is new, but the target has later writes than the source, so tenants may have "
+                    "moved. The keyspace is not served; see `penumbra check`",
+                    {kv("table", table.cql_name())});
+                moved.insert(table.keyspace);
             }
         }
     } while (!open_->empty() && !by.passed(Shard::here().now()));
+    co_return moved;
 }
 
 }  // namespace penumbra::control

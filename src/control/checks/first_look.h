@@ -3,9 +3,10 @@
 #include <deque>
 #include <functional>
 #include <optional>
+#include <set>
+#include <string>
 
 #include "base/log.h"
-#include "control/checks/row_sample.h"
 #include "control/model/ownership.h"
 #include "control/model/surroundings.h"
 
@@ -20,9 +21,9 @@ class FirstLook {
 
     FirstLook(Sessions sessions, routing::TenantColumns columns) : sessions_(sessions), columns_(std::move(columns)) {}
 
-    /// Looks at some more tables, and goes on until `by`. Adds the keyspaces whose rows may have moved to `unconfirmed`
-    /// and `unchecked` of the record. `is_explained` names tables that this state has written to the target.
-    Task<void> advance(Deadline by, ServiceRecord* record, std::function<bool(const cql::Table&)> is_explained = {});
+    /// Looks at some more tables, and goes on until `by`. Returns the keyspaces whose rows may have moved.
+    /// `is_explained` names tables that this state has written to the target.
+    Task<std::set<std::string>> advance(Deadline by, std::function<bool(const cql::Table&)> is_explained = {});
     bool is_done() const { return open_ && open_->empty(); }
 
   private:
@@ -30,8 +31,6 @@ class FirstLook {
         TableName name;
         int failures = 0;
     };
-
-    void note(const cql::Table& table, TargetRows rows, ServiceRecord& record) const;
 
     const Sessions sessions_;
     const routing::TenantColumns columns_;

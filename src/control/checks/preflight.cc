@@ -300,16 +300,14 @@ Task<std::vector<Finding>> Preflight::run(std::optional<routing::Side> retired) 
     }
     findings.push_back(about_disk(watch_.disk(), surroundings_.owed.bytes(), options_.journal_quota));
     findings.push_back(about_open_files(raise_open_files()));
-    auto open = book_.service.unconfirmed;
-    open.insert(book_.service.unchecked.begin(), book_.service.unchecked.end());
-    if (!open.empty() && book_.service.first_look != ServiceRecord::Look::over) {
+    if (const auto& open = book_.service.unconfirmed;
+        !open.empty() && book_.service.first_look != ServiceRecord::Look::over) {
         // These keyspaces may be of no application behind this proxy.
         findings.push_back(
             {"empty_state", Verdict::advice,
              fmt::format(
                  "the state began empty, and rows outside migrations in {} are not served: the target has later "
-                 "writes there, or a table is too large to compare, so tenants may have moved. If a state was lost, "
-                 "restore its backup. Without one, "
+                 "writes there, so tenants may have moved. If a state was lost, restore its backup. Without one, "
                  "create a migration for each tenant that has moved, or one with --rest, and name its phase with "
                  "`penumbra switch NAME --to PHASE --force --reason TEXT`. If nothing has moved, restart `penumbra "
                  "serve` once with --force --reason TEXT",

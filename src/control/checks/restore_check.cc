@@ -19,7 +19,7 @@ Task<Status> RestoreCheck::begin(bool is_state_empty, AuditLog* audit) {
         co_await advance_first_look(FirstLook::kAtStart);
     } else {
         // The operator has named the phase.
-        if (!record.unconfirmed.empty() || !record.unchecked.empty()) {
+        if (!record.unconfirmed.empty()) {
             auto entry = done_entry("confirm", {}, "--phase");
             entry.to = options_.default_phase;
             entry.forced = !options_.force_reason.empty();
@@ -27,7 +27,6 @@ Task<Status> RestoreCheck::begin(bool is_state_empty, AuditLog* audit) {
             AWAIT_OK(audit->append(std::move(entry)));
         }
         record.unconfirmed.clear();
-        record.unchecked.clear();
         record.first_look = Look::over;
     }
     auto stored = co_await book_.flush();
@@ -42,34 +41,23 @@ Task<void> RestoreCheck::advance_first_look(Nanos duration) {
                 return has_ever_begun(one.second) && one.second.scope.names(table);
             });
         };
-        ServiceRecord found;
-        found.unchecked = record.unchecked;
-        co_await first_look_.advance(Deadline::in(Shard::here().clock(), duration), &found, is_explained);
+        auto moved = co_await first_look_.advance(Deadline::in(Shard::here().clock(), duration), is_explained);
         // A migration that was created meanwhile would copy the stale rows over the later ones.
         for (const auto& [id, migration] : book_.all()) {
             const auto reaches = std::bind_front(&routing::Scope::reaches_keyspace, &migration.scope);
-            if (!has_ever_begun(migration) && std::ranges::any_of(found.unconfirmed, reaches))
+            if (!has_ever_begun(migration) && std::ranges::any_of(moved, reaches))
                 book_.note(id, event::StateRestored{"the state began empty", false});
         }
-        record.unconfirmed.merge(found.unconfirmed);
-        record.unchecked.merge(found.unchecked);
+        record.unconfirmed.merge(moved);
         if (first_look_.is_done()) record.first_look = Look::done;
     }
-    std::erase_if(record.unchecked, [this](const std::string& keyspace) {
-        const auto has_all_rows = [&keyspace](const Migration* one) {
-            return has_ever_begun(*one) && one->scope.all_tenants() && one->scope.covers_keyspace(keyspace);
-        };
-        return std::ranges::any_of(book_.pointers(), has_all_rows);
-    });
-    if (record.first_look == Look::done && record.unconfirmed.empty() && record.unchecked.empty())
-        record.first_look = Look::over;
+    if (record.first_look == Look::done && record.unconfirmed.empty()) record.first_look = Look::over;
 }
 
 void RestoreCheck::see_schema() {
     const auto schema = surroundings_.target.schema();
     if (!schema || book_.service.first_look == Look::over) return;
-    for (auto* keyspaces : {&book_.service.unconfirmed, &book_.service.unchecked})
-        std::erase_if(*keyspaces, [&](const std::string& name) { return !schema->has_keyspace(name); });
+    std::erase_if(book_.service.unconfirmed, [&](const std::string& name) { return !schema->has_keyspace(name); });
 }
 
 Task<bool> RestoreCheck::is_absent(routing::Scope scope, Deadline by) {
@@ -104,9 +92,7 @@ Task<bool> RestoreCheck::poll() {
 
     auto& keyspaces = book_.service.unconfirmed;
     const auto before = keyspaces;
-    const auto unchecked_before = book_.service.unchecked;
     co_await advance_first_look(options_.probe_timeout);
-    const bool has_changed = book_.service.unchecked != unchecked_before;
     // A keyspace that the target lacks has not moved there.
     if (keyspaces.erase("") > 0) {
         for (const auto& table : user_tables({nullptr, schema})) keyspaces.insert(table.first);
@@ -116,7 +102,7 @@ Task<bool> RestoreCheck::poll() {
     for (const auto& [id, migration] : book_.all()) {
         if (migration.sync.is_unconfirmed && migration.phase == routing::Phase::source_only) open.emplace_back(id);
     }
-    if (open.empty()) co_return has_changed || keyspaces != before;
+    if (open.empty()) co_return keyspaces != before;
 
     // A table that is too large must not always take the time of the others.
     std::ranges::rotate(open, open.begin() + static_cast<std::ptrdiff_t>(looks_++ % open.size()));
@@ -139,7 +125,7 @@ Task<bool> RestoreCheck::poll() {
     if (absent_in_ == book_.epoch) confirm_keyspaces();
     std::erase_if(absent_, [&](const std::string& keyspace) { return !keyspaces.contains(keyspace); });
     next_look_ = clock.now() + kInterval;
-    co_return has_changed || keyspaces != before;
+    co_return keyspaces != before;
 }
 
 }  // namespace penumbra::control

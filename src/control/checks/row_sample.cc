@@ -7,8 +7,8 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "base/capacities.h"
 #include "base/inject.h"
+#include "base/log.h"
 #include "runtime/async.h"
 #include "sync/io/requester.h"
 
@@ -16,10 +16,11 @@ namespace penumbra::control {
 
 namespace {
 
-constexpr std::size_t kMostLookups = 256;
-constexpr std::size_t kMostValues = 32;
+constexpr std::size_t kSampledRows = 5000;
+constexpr std::size_t kRowsOfPartition = 50;
+constexpr std::size_t kSampledLookups = 32;
+constexpr Seconds kSearchTime{1};
 constexpr auto kNoStamp = std::numeric_limits<std::int64_t>::min();
-constexpr auto kWholeRing = std::numeric_limits<std::int64_t>::max();
 
 std::int64_t newest_stamp(const RowSample::Stamps& stamps) {
     auto newest = kNoStamp;
@@ -66,7 +67,8 @@ void add_later_writes(const RowSample::Key& partition, const RowSample::Partitio
 /// Reads the samples of one table.
 class StampReader {
   public:
-    explicit StampReader(const cql::Table& table) : table_(table) {
+    StampReader(const cql::Table& table, Deadline by) : table_(table) {
+        options_.by = by;
         std::vector<std::string> keys;
         for (const auto* key : table.partition_key()) keys.push_back(cql::quote_identifier(key->name));
         select_ = fmt::format("SELECT token({})", fmt::join(keys, ", "));
@@ -87,48 +89,104 @@ class StampReader {
         select_ += " FROM " + table.cql_name();
     }
 
-    /// Reads the table, or one partition, until `budget` rows are used up. Returns the token below which no row is
-    /// missing.
-    Task<Result<std::int64_t>> read(cluster::Session* session, const RowSample::Key* partition, std::size_t* budget,
-                                    RowSample* sample) const {
-        const auto text = partition ? select_ + where_ : select_;
-        std::vector<cql::Cell> values;
-        if (partition) values.assign(partition->begin(), partition->end());
-        for (Bytes position;;) {
-            auto options = page_options();
-            options.paging_state = std::move(position);
-            AWAIT_VALUE(const auto rows, session->execute(text, values, options));
-            CO_TRY(auto* last, add(rows, *sample));
-            *budget -= std::min(*budget, rows.size());
-            if (!rows.paging_state()) co_return kWholeRing;
-            if (*budget == 0 && last) {
-                last->is_cut = true;
-                co_return last->token;
+    /// The first rows in token order. Returns the token below which no partition is missing.
+    Task<Result<std::int64_t>> read_first(cluster::Session* session, RowSample* sample) const {
+        const auto limit = fmt::format(" LIMIT {}", kSampledRows);
+        const auto per_partition = fmt::format(" PER PARTITION LIMIT {}", kRowsOfPartition);
+        const std::vector<cql::Cell> none;
+        auto rows = co_await session->execute(select_ + per_partition + limit, none, options_);
+        // Cassandra before 3.6 has no PER PARTITION LIMIT.
+        if (!rows && sync::classify(rows.error()) != sync::Failure::passing)
+            rows = co_await session->execute(select_ + limit, none, options_);
+        CO_TRY(rows);
+        CO_TRY(auto* last, add(rows.value(), *sample));
+        if (rows.value().size() < kSampledRows) co_return std::numeric_limits<std::int64_t>::max();
+        last->is_cut = true;
+        co_return last->token;
+    }
+
+    /// Reads on through the table until `until`, and adds the rows that were written last.
+    Task<Result<std::vector<LaterWrites::Cell>>> read_newest(cluster::Session* session, Deadline until,
+                                                             RowSample* sample) const {
+        std::multimap<std::int64_t, std::pair<LaterWrites::Cell, RowSample::Partition>> newest;
+        auto options = options_;
+        options.page_size = kSampledRows;
+        const std::vector<cql::Cell> none;
+        do {
+            AWAIT_VALUE(const auto rows, session->execute(select_, none, options));
+            options.paging_state = rows.paging_state().value_or(Bytes());
+            RowSample page;
+            CO_TRY(add(rows, page));
+            for (const auto& [key, partition] : page.partitions) {
+                const auto stamp_of = [](const auto& row) { return newest_stamp(row.second); };
+                const auto& row = *std::ranges::max_element(partition.rows, {}, stamp_of);
+                newest.emplace(stamp_of(row), std::pair(LaterWrites::Cell{key, row.first},
+                                                        RowSample::Partition{{row}, partition.token}));
+                if (newest.size() > kSampledLookups) newest.erase(newest.begin());
             }
-            position = *rows.paging_state();
+        } while (!options.paging_state.empty() && !until.passed(Shard::here().now()));
+        if (!options.paging_state.empty()) {
+            Log("control").warn(
+                "the state is new, and the target has a table that is too large to check for tenants that have moved. "
+                "If a state was lost, restore its backup",
+                {kv("table", table_.cql_name())});
         }
+        std::vector<LaterWrites::Cell> added;
+        for (auto& [stamp, found] : newest) {
+            if (stamp == kNoStamp) continue;
+            auto& partition = sample->partitions[found.first.partition];
+            partition.rows.merge(found.second.rows);
+            partition.token = found.second.token;
+            partition.is_cut = true;
+            added.push_back(std::move(found.first));
+        }
+        co_return added;
+    }
+
+    Task<Status> read_row(cluster::Session* session, const LaterWrites::Cell* row, RowSample* sample) const {
+        std::vector<cql::Cell> values;
+        const auto text = select_ + where_of(*row, true, values);
+        AWAIT_VALUE(const auto rows, session->execute(text + " LIMIT 1", values, options_));
+        CO_TRY(add(rows, *sample));
+        co_return ok();
+    }
+
+    /// The first and the last rows of a partition. New rows of a time series are at one of its ends.
+    Task<Status> read_ends(cluster::Session* session, RowSample::Key key, RowSample* sample) const {
+        auto& partition = sample->partitions[key];
+        const std::vector<cql::Cell> values(key.begin(), key.end());
+        const auto limit = fmt::format(" LIMIT {}", kRowsOfPartition);
+        AWAIT_VALUE(const auto head, session->execute(select_ + where_ + limit, values, options_));
+        CO_TRY(add(head, *sample));
+        partition.is_cut = head.size() == kRowsOfPartition;
+        if (!partition.is_cut) co_return ok();
+        const auto* first = table_.clustering().front();
+        const auto order =
+            fmt::format(" ORDER BY {} {}", cql::quote_identifier(first->name), first->descending ? "ASC" : "DESC");
+        AWAIT_VALUE(const auto tail, session->execute(select_ + where_ + order + limit, values, options_));
+        CO_TRY(add(tail, *sample));
+        co_return ok();
     }
 
     /// Empty if the cell is gone.
     Task<Result<Bytes>> read_value(cluster::Session* session, const LaterWrites::Cell* cell) const {
         const auto* column = selected_.at(cell->column - 1);
-        std::vector<cql::Cell> values(cell->partition.begin(), cell->partition.end());
-        auto text = fmt::format("SELECT {} FROM {}{}", cql::quote_identifier(column->name), table_.cql_name(), where_);
-        for (std::size_t at = 0; at < cell->row.size() && column->kind == cql::ColumnKind::regular; ++at) {
-            text += fmt::format(" AND {} = ?", cql::quote_identifier(table_.clustering().at(at)->name));
-            values.emplace_back(cell->row[at]);
-        }
-        const auto options = page_options();
-        AWAIT_VALUE(const auto rows, session->execute(text + " LIMIT 1", values, options));
+        std::vector<cql::Cell> values;
+        const auto text = fmt::format("SELECT {} FROM {}{}", cql::quote_identifier(column->name), table_.cql_name(),
+                                      where_of(*cell, column->kind == cql::ColumnKind::regular, values));
+        AWAIT_VALUE(const auto rows, session->execute(text + " LIMIT 1", values, options_));
         co_return rows.empty() || !rows.cell(0, 0).has_value() ? Bytes() : copy_of(rows.cell(0, 0).bytes());
     }
 
   private:
-    static cluster::QueryOptions page_options() {
-        cluster::QueryOptions options;
-        options.page_size = static_cast<std::int32_t>(capacities().first_look_rows / 8 + 1);
-        options.by = Deadline::in(Shard::here().clock(), Seconds(5));
-        return options;
+    std::string where_of(const LaterWrites::Cell& cell, bool names_row, std::vector<cql::Cell>& values) const {
+        auto text = where_;
+        values.assign(cell.partition.begin(), cell.partition.end());
+        for (std::size_t at = 0; at < cell.row.size() && names_row; ++at) {
+            text += fmt::format(" AND {} = ?", cql::quote_identifier(table_.clustering().at(at)->name));
+            values.emplace_back(cell.row[at]);
+        }
+        return text;
     }
 
     /// Returns the partition of the last row, or null.
@@ -150,6 +208,7 @@ class StampReader {
             partition = &sample.partitions[key];
             partition->token = number_at(0);
             auto& stamps = partition->rows[clustering];
+            partition->is_cut |= partition->rows.size() >= kRowsOfPartition;
             for (auto at = clustering_end; at < rows.columns().size(); ++at) {
                 if (is_number(row[at])) stamps[at] = number_at(at);
             }
@@ -158,6 +217,7 @@ class StampReader {
     }
 
     const cql::Table& table_;
+    cluster::QueryOptions options_;
     std::string select_, where_;
     std::vector<const cql::ColumnDef*> selected_;  ///< after the token
 };
@@ -184,39 +244,76 @@ LaterWrites later_writes(const cql::Table& table, const routing::TenantKey& tena
     return found;
 }
 
-Task<Result<TargetRows>> find_later_write(cluster::Session* source, cluster::Session* target, cql::Table table,
-                                          routing::TenantColumns columns) {
-    const StampReader reader(table);
-    RowSample on_source, on_target;
-    const auto most_rows = capacities().first_look_rows;
-    auto budget = most_rows;
-    AWAIT_VALUE(const auto target_horizon, reader.read(target, nullptr, &budget, &on_target));
-    if (on_target.partitions.empty()) co_return TargetRows::not_later;
-    budget = most_rows;
-    AWAIT_VALUE(const auto source_horizon, reader.read(source, nullptr, &budget, &on_source));
-    // The target may have only a few partitions of a large source.
-    bool is_whole = target_horizon == kWholeRing;
-    budget = most_rows;
-    std::size_t lookups = 0;
+namespace {
+
+/// What has been read of one table.
+struct TableLook {
+    cluster::Session* source;
+    cluster::Session* target;
+    const StampReader& reader;
+    const cql::Table& table;
+    routing::TenantKey tenant;
+    RowSample on_source = {}, on_target = {};
+    std::int64_t horizon = 0;  ///< of the source: see StampReader::read_first()
+    std::vector<LaterWrites::Cell> newest = {};
+};
+
+/// Reads from the source what it needs to judge the rows of the target.
+Task<Result<bool>> shows_later_write(TableLook* look) {
+    auto& [source, target, reader, table, tenant, on_source, on_target, horizon, newest] = *look;
+    std::multimap<std::int64_t, RowSample::Key, std::greater<>> open;  // the last written first
     for (const auto& [key, partition] : on_target.partitions) {
-        const bool is_read = partition.token < source_horizon;
-        is_whole &= is_read || (budget > 0 && ++lookups <= kMostLookups);
-        if (is_read || is_whole) on_source.partitions.try_emplace(key);
-        if (is_read || !is_whole) continue;
-        on_source.partitions.at(key).is_cut = false;
-        AWAIT_VALUE(const auto horizon, reader.read(source, &key, &budget, &on_source));
-        is_whole = horizon == kWholeRing;
+        const bool is_known = partition.token < horizon && !on_source.partitions[key].is_cut;
+        if (!is_known || partition.is_cut) open.emplace(newest_stamp(partition), key);
     }
-    const auto found = later_writes(table, columns.of(table), on_source, on_target);
-    if (found.is_certain) co_return TargetRows::later;
+    std::vector<Task<Status>> reads;
+    for (const auto& [stamp, key] : open) {
+        if (reads.size() == 2 * kSampledLookups) break;
+        reads.push_back(reader.read_ends(source, key, &on_source));
+        reads.push_back(reader.read_ends(target, key, &on_target));
+    }
+    AWAIT_OK(sync::all_succeed(std::move(reads)));
+    std::vector<Task<Status>> lookups;
+    for (const auto& row : newest) {
+        if (on_source.partitions.contains(row.partition)) lookups.push_back(reader.read_row(source, &row, &on_source));
+    }
+    AWAIT_OK(sync::all_succeed(std::move(lookups)));
+    const auto found = later_writes(table, tenant, on_source, on_target);
+    if (found.is_certain) co_return true;
     // One at a time, because a value may be large.
     auto cell = found.rewritten.begin();
-    for (std::size_t count = 0; count < kMostValues && cell != found.rewritten.end(); ++count, ++cell) {
-        AWAIT_VALUE(const auto earlier, reader.read_value(source, &cell->second));
-        AWAIT_VALUE(const auto later, reader.read_value(target, &cell->second));
-        if (earlier != later) co_return TargetRows::later;
+    for (std::size_t count = 0; count < kSampledLookups && cell != found.rewritten.end(); ++count, ++cell) {
+        std::vector<Task<Result<Bytes>>> both;
+        both.push_back(reader.read_value(source, &cell->second));
+        both.push_back(reader.read_value(target, &cell->second));
+        const auto values = co_await when_all(std::move(both));
+        CO_TRY(values[0]);
+        CO_TRY(values[1]);
+        if (values[0].value() != values[1].value()) co_return true;
     }
-    co_return is_whole || INJECT("control.look_at_first_rows_only") ? TargetRows::not_later : TargetRows::too_many;
+    co_return false;
+}
+
+}  // namespace
+
+Task<Result<bool>> find_later_write(cluster::Session* source, cluster::Session* target, cql::Table table,
+                                    routing::TenantColumns columns, Deadline by) {
+    const StampReader reader(table, by);
+    TableLook look{source, target, reader, table, columns.of(table)};
+    AWAIT_VALUE(const auto target_horizon, reader.read_first(target, &look.on_target));
+    if (look.on_target.partitions.empty()) co_return false;
+    const bool is_whole =
+        target_horizon == std::numeric_limits<std::int64_t>::max() &&
+        std::ranges::none_of(look.on_target.partitions, [](const auto& one) { return one.second.is_cut; });
+    AWAIT_VALUE(look.horizon, reader.read_first(source, &look.on_source));
+    auto found = co_await shows_later_write(&look);
+    if (!found || found.value() || is_whole || table.is_counter || INJECT("control.look_at_first_rows_only"))
+        co_return found;
+    // A tenant that has moved may have changed only a few rows. Those are the newest of the target.
+    const auto until = Deadline::in(Shard::here().clock(), kSearchTime);
+    AWAIT_VALUE(look.newest, reader.read_newest(target, until, &look.on_target));
+    found = co_await shows_later_write(&look);
+    co_return found;
 }
 
 }  // namespace penumbra::control

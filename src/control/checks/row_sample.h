@@ -5,8 +5,6 @@
 #include <map>
 #include <vector>
 
-#include <boost/container/flat_map.hpp>
-
 #include "cluster/session.h"
 #include "routing/tenant_columns.h"
 
@@ -16,7 +14,7 @@ namespace penumbra::control {
 struct RowSample {
     using Key = std::vector<Bytes>;
     /// The write time of each cell by its position in the SELECT, or the value of a counter.
-    using Stamps = boost::container::flat_map<std::size_t, std::int64_t>;
+    using Stamps = std::map<std::size_t, std::int64_t>;
     struct Partition {
         std::map<Key, Stamps> rows = {};
         std::int64_t token = 0;
@@ -42,11 +40,10 @@ struct LaterWrites {
 LaterWrites later_writes(const cql::Table& table, const routing::TenantKey& tenant, const RowSample& source,
                          const RowSample& target);
 
-enum class TargetRows : std::uint8_t { not_later, later, too_many };
-
 /// Whether a later write has changed a table that both clusters have. An empty table costs one read. Any other costs
-/// up to 20,000 rows of each cluster, 256 further partitions of the source, and the values of 32 cells.
-Task<Result<TargetRows>> find_later_write(cluster::Session* source, cluster::Session* target, cql::Table table,
-                                          routing::TenantColumns columns);
+/// the first 5,000 rows of each cluster, up to a second of the target's other rows, both ends of 32 partitions, and the
+/// values of 32 cells.
+Task<Result<bool>> find_later_write(cluster::Session* source, cluster::Session* target, cql::Table table,
+                                    routing::TenantColumns columns, Deadline by);
 
 }  // namespace penumbra::control

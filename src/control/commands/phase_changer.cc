@@ -31,13 +31,6 @@ bool awaits_repair(const Move& move, const Migration& migration, const Facts& fa
            std::ranges::all_of(gates, ends_with_repair);
 }
 
-/// Whether the order takes a new migration of an unchecked keyspace to the phase that it had in a lost state.
-bool names_lost_phase(const ChangeOrder& order, const Migration& migration, const ServiceRecord& service) {
-    const auto reaches = std::bind_front(&routing::Scope::reaches_keyspace, &migration.scope);
-    return !order.reason.empty() && order.to > Phase::shadow_async && !has_ever_begun(migration) &&
-           std::ranges::any_of(service.unchecked, reaches);
-}
-
 /// A dry run cannot know the result of that repair, so its gate stays closed.
 void announce_repair(std::vector<GateResult>& gates, const Migration& migration) {
     for (auto& gate : gates) {
@@ -55,11 +48,7 @@ Task<ChangeReport> PhaseChanger::change(ChangeOrder order) {
     const auto hold = queue_.gate.try_hold();
     // A cancel confirms nothing, because the rows may have moved under another scope since the backup.
     const bool confirms = order.force && order.command != Command::cancel;
-    if (const auto found = book_.lookup(order.migration);
-        found && confirms &&
-        (found.value().sync.is_unconfirmed || names_lost_phase(order, found.value(), book_.service))) {
-        if (!found.value().sync.is_unconfirmed && !order.dry_run)
-            book_.note(found.value().id, event::StateRestored{"the state began empty", false});
+    if (const auto found = book_.lookup(order.migration); found && found.value().sync.is_unconfirmed && confirms) {
         auto confirmed = co_await confirm(found.value(), std::move(order));
         co_return confirmed;
     }

@@ -190,8 +190,6 @@ routing::Closures closures_of(const ServiceRecord& service, std::vector<routing:
               "see `penumbra check`. If none has, restart `penumbra serve` once with --force --reason TEXT";
     for (const auto& keyspace : service.unconfirmed)
         closures.tables.push_back({keyspace, {}, routing::ClosedTable::Rows::of_no_migration, why});
-    for (const auto& keyspace : service.unchecked)
-        closures.tables.push_back({keyspace, {}, routing::ClosedTable::Rows::source_only, why});
     for (const auto* migration : migrations) {
         if (migration->sync.is_unconfirmed) closures.unconfirmed.insert(migration->id);
     }

@@ -42,7 +42,7 @@ using TableRecords = std::map<TableName, TableRecord>;
 
 /// What is stored besides the migrations and the tables.
 struct ServiceRecord {
-    /// See FirstLook. `unconfirmed` and `unchecked` have its findings unless this is `over`.
+    /// See FirstLook. `unconfirmed` has its findings unless this is `over`.
     enum class Look : std::uint8_t { over, due, done };
 
     /// Tables that a cluster must not serve yet: it lacks a schema change, or builds a view.
@@ -50,9 +50,6 @@ struct ServiceRecord {
     /// After a restore: keyspaces in which tenants outside migrations may have moved since the backup. The empty name
     /// stands for all.
     std::set<std::string> unconfirmed = {};
-    /// After an empty state: keyspaces with a table that was too large to compare. Their rows are closed in
-    /// source_only. A migration may begin all the same, as it does before a preloaded target.
-    std::set<std::string> unchecked = {};
     Look first_look = Look::over;
     /// The target may have rows of these tenants, although no migration names them any more.
     std::set<std::string> former_tenants = {};

@@ -73,8 +73,6 @@ ServiceRecord service_from(const json::value& in) {
     if (const auto* inherited = in.as_object().if_contains("inherited_ddl")) {
         for (const auto& at : inherited->as_array()) record.inherited_ddl.insert(at.as_int64());
     }
-    if (const auto* unchecked = in.as_object().if_contains("unchecked"))
-        record.unchecked = json::value_to<decltype(record.unchecked)>(*unchecked);
     if (const auto* look = in.as_object().if_contains("first_look"))
         record.first_look = static_cast<ServiceRecord::Look>(look->to_number<int>());
     if (const auto* tenants = in.as_object().if_contains("former_tenants")) {
@@ -98,7 +96,6 @@ RowChange service_note(const ServiceRecord& record) {
     const json::object all{
         {"unready", std::move(unready)},
         {"unconfirmed", json::array(record.unconfirmed.begin(), record.unconfirmed.end())},
-        {"unchecked", json::array(record.unchecked.begin(), record.unchecked.end())},
         {"first_look", static_cast<int>(record.first_look)},
         {"former_tenants", json::array(record.former_tenants.begin(), record.former_tenants.end())},
         {"restored", record.was_restored},

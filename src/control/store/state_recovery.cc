@@ -87,7 +87,6 @@ Result<RoutingState> recover(Backend& backend, std::string_view verb, const Rows
     }
     if (!phases_are_known && state.default_phase != routing::Phase::target_only) {
         state.service.unconfirmed = {""};
-        state.service.unchecked.clear();
         state.service.first_look = ServiceRecord::Look::over;
     }
 

@@ -6,8 +6,6 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "base/capacities.h"
-#include "cql/types/token.h"
 #include "sim/os/network.h"
 #include "sim/scenarios/scenario.h"
 
@@ -193,69 +191,6 @@ TEST(EmptyState, OneChangedRowAmongThousandsIsSeen) {
         world.site(Side::target).execute("UPDATE shop.ledger SET n = 2 WHERE tenant_id = 'acme' AND id = 60");
         lose_the_state(world);
         EXPECT_THAT(answer_to(world, ledger_of("acme") + " AND id = 1"), HasSubstr("empty state"));
-    });
-}
-
-/// These clusters get more equal rows than a first start compares. The row of acme follows them, on both clusters.
-void fill_large_ledger(World& world, std::initializer_list<Side> sides) {
-    set_capacities({.first_look_rows = 100});
-    std::vector<std::string> tenants;
-    for (int n = 0; tenants.size() < 21; ++n) {
-        auto name = fmt::format("t{}", n);
-        if (cql::murmur3_token(bytes_of(name)) < cql::murmur3_token(bytes_of("acme"))) tenants.push_back(name);
-    }
-    for (const auto side : routing::kSides) {
-        world.site(side).execute(kLedger);
-        world.site(side).execute(ledger_entry("acme", 1) + " USING TIMESTAMP 5");
-    }
-    for (const auto side : sides) {
-        for (int row = 0; row < 210; ++row)
-            world.site(side).execute(ledger_entry(tenants[row / 10], row % 10) + " USING TIMESTAMP 5");
-    }
-}
-
-TEST(EmptyState, ATableThatIsTooLargeToCompareIsNotServed) {
-    Scenario::play({}, [](Scenario& scenario) {
-        auto& world = scenario.world();
-        fill_large_ledger(world, {Side::source, Side::target});
-        world.site(Side::target).execute(ledger_entry("acme", 2));
-        lose_the_state(world);
-        EXPECT_THAT(answer_to(world, ledger_of("acme")), HasSubstr("empty state"));
-        EXPECT_THAT(world.command({"check"}).output, HasSubstr("too large"));
-        succeed(world, {"migration", "create", "acme", "--tenant", "acme", "--table", "shop.ledger"});
-        EXPECT_THAT(answer_to(world, ledger_of("acme")), HasSubstr("empty state"));
-        succeed(world, {"switch", "acme", "--to", "target_only", "--force", "--reason", "the state was lost"});
-        EXPECT_EQ(answer_to(world, ledger_of("acme")), "(1) (2)");
-    });
-}
-
-TEST(EmptyState, ALargePreloadedTargetTakesOneStep) {
-    Scenario::play({}, [](Scenario& scenario) {
-        auto& world = scenario.world();
-        fill_large_ledger(world, {Side::source, Side::target});
-        lose_the_state(world);
-        succeed(world, {"migration", "create", "acme", "--tenant", "acme", "--table", "shop.ledger"});
-        succeed(world, {"run", "acme", "--preloaded", "--until", "shadow_sync"});
-        EXPECT_EQ(answer_to(world, ledger_of("acme")), "(1)");
-        auto& proxy = world.deployment.proxies().front();
-        for (const auto& flags : {Words{}, Words{"--force", "--reason", "a first start"}}) {
-            ASSERT_TRUE(world.deployment.stop(proxy));
-            world.deployment.launch(proxy, flags);
-            world.deployment.start_all();
-            EXPECT_EQ(answer_to(world, ledger_of("birch")).starts_with("error"), flags.empty());
-        }
-    });
-}
-
-TEST(EmptyState, AFewPartitionsOfALargeSourceAreLookedUp) {
-    Scenario::play({}, [](Scenario& scenario) {
-        auto& world = scenario.world();
-        fill_large_ledger(world, {Side::source});
-        lose_the_state(world);
-        EXPECT_EQ(answer_to(world, ledger_of("acme")), "(1)");
-        world.site(Side::target).execute(ledger_entry("acme", 2));
-        lose_the_state(world);
-        EXPECT_THAT(answer_to(world, ledger_of("acme")), HasSubstr("empty state"));
     });
 }
 
