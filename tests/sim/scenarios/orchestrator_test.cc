@@ -68,7 +68,8 @@ std::string refusal(Scenario& scenario, const Words& changes) {
     }
     words.insert(words.end(), changes.begin(), changes.end());
     const auto check = spawn_penumbra(Host::current(), "check", words);
-    EXPECT_EQ(check.wait(Seconds(90)).value().code, check.errors().empty() ? 0 : 1) << check.errors();
+    const auto ended = check.wait(Seconds(90));
+    EXPECT_EQ(ended.value().code, check.errors().empty() ? 0 : 1) << check.errors();
     return check.errors();
 }
 
