@@ -84,7 +84,7 @@ int check(std::vector<std::string> words, const cli::Surroundings& around, std::
         Log::set_level(LogLevel::error);  // the log would repeat a cluster's failure at every retry
         const auto compared = check_replacement(settings, admins, around);
         if (!compared) right = fail(compared.error());
-        if (compared && !compared.value()) out << "no proxy responds, so only the file was checked\n";
+        if (compared && !compared.value()) out << "no proxy responds, so the clusters were not checked\n";
     }
     if (!right) {
         err << right.error().what << "\n";

@@ -10,12 +10,13 @@
 #include "cli/text/json_view.h"
 #include "control/store/routing_state.h"
 #include "http/client.h"
+#include "member/founding.h"
 
 namespace penumbra::app {
 
 namespace {
 
-/// What a running proxy reports. A document is null if it rejects the token. `status` and `settings` require a leader.
+/// What a running proxy reports. `status` and `settings` are null while its fleet has no leader.
 struct Running {
     bool is_first = false;
     boost::json::value fleet = {}, status = {}, settings = {};
@@ -44,6 +45,10 @@ Result<std::optional<Running>> ask_running(const std::vector<std::string>& admin
         const bool is_away = fleet ? fleet.value().status == kNotServing
                                    : http::is_unreachable(fleet.error()) || fleet.error().code == Errc::timeout;
         if (is_away) continue;
+        if (body(fleet).is_null())
+            return fail(Errc::conflict,
+                        fmt::format("the proxy at {} cannot be asked: {}", admin,
+                                    fleet ? cli::text(fleet.value().document, "error/message") : fleet.error().what));
         return std::optional(
             Running{&admin == admins.data(), body(fleet), body(get("/v1/status")), body(get("/v1/settings"))});
     }
@@ -82,9 +87,12 @@ Status check_etcd(const Settings& settings, const Running& running) {
     // A conflict is a state that has moved away, or is incomplete.
     if (!stored && stored.error().code != Errc::conflict) return fail(stored.error().in("--state"));
     const bool has_state = stored && stored.value()->epoch != routing::Epoch(0);
-    if (running.is_fleet() && !has_state)
+    if (running.is_fleet()) {
+        TRY(const auto activity, member::look_for_fleet(options));
+        if (has_state && activity == member::FleetActivity::running) return ok();
         return fail(Errc::conflict, fmt::format("--state: {} lacks the state of the running fleet", settings.state()));
-    if (running.is_fleet() || !has_state || !running.has_other(settings.state)) return ok();
+    }
+    if (!has_state || !running.has_other(settings.state)) return ok();
     return fail(Errc::conflict, fmt::format("--state: {} has a state, and the running proxy has another one. Delete "
                                             "the keys below /penumbra/{}/, or choose another etcd",
                                             settings.state(), options.name));
@@ -94,10 +102,8 @@ Status check_etcd(const Settings& settings, const Running& running) {
 Status check_smaller_fleet(const Settings& settings, const Running& running) {
     constexpr std::uint64_t kMostToHandOver = 10'000;  // in the few seconds of a stop
     const auto& proxies = cli::list(running.fleet, "proxies");
-    const bool was_fleet = running.fleet.is_null() ? !running.is_first : running.is_fleet();
-    const bool is_smaller =
-        was_fleet && (settings.fleet_address().empty() || settings.proxies().size() < proxies.size());
-    if (!is_smaller) return ok();
+    const bool is_smaller = settings.fleet_address().empty() || settings.proxies().size() < proxies.size();
+    if (!running.is_fleet() || !is_smaller) return ok();
     const auto refuse = [](std::string_view why) -> Status {
         return fail(Errc::conflict, fmt::format("the fleet cannot shrink while {}; see `penumbra fleet`", why));
     };
@@ -141,11 +147,13 @@ Status check_advertised(const Settings& settings) {
 Result<bool> check_replacement(const Settings& settings, const std::vector<std::string>& admins,
                                const cli::Surroundings& around) {
     TRY(const auto running, ask_running(admins, around));
+    TRY(check_etcd(settings, running.value_or(Running())));
     if (!running) return false;
     TRY(check_smaller_fleet(settings, *running));
+    if (running->status.is_null() || running->settings.is_null())
+        return fail(Errc::unavailable, "the running proxies do not report their status; see `penumbra fleet`");
     TRY(check_routes(settings, *running));
     TRY(check_advertised(settings));
-    TRY(check_etcd(settings, *running));
     for (const auto side : routing::kSides) {
         TRY(check_cluster(settings, *running, side));
     }

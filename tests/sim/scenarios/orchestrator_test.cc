@@ -152,7 +152,17 @@ TEST(Orchestrator, TheCheckRefusesWhatWouldEndTheService) {
         EXPECT_THAT(refusal(scenario, {"--map-keyspace=shop=other"}), HasSubstr("--map-keyspace changes"));
         EXPECT_EQ(refusal(scenario, {"--shards=2"}), "");
 
-        ASSERT_TRUE(scenario.deployment().stop(scenario.deployment().proxies()[0]));
+        auto& deployment = scenario.deployment();
+        auto& proxy = deployment.proxies().front();
+        const std::string tokens = Host::current().directory() / "other-tokens.yaml";
+        std::ofstream(tokens) << "alice: {role: operator, token: the-token-of-alice}\n";
+        ASSERT_TRUE(deployment.stop(proxy));
+        deployment.launch(proxy, {"--admin-tokens", tokens});
+        await_log(proxy, "serving listen");
+        EXPECT_THAT(refusal(scenario, {}), testing::ContainsRegex("cannot be asked: .*token"));
+
+        ASSERT_TRUE(deployment.stop(proxy));
+        EXPECT_THAT(refusal(scenario, {"--state=etcd://10.0.3.1:1/shop", "--data=/data"}), HasSubstr("--state: "));
         EXPECT_EQ(refusal(scenario, {"--target-password=wrong"}), "") << "no service is left to end";
     });
 }
@@ -173,9 +183,14 @@ TEST(Orchestrator, TheCheckLetsAFleetShrinkOnlyToAProxyThatCanTakeOver) {
         auto& proxies = deployment.proxies();
         scenario.begin("acme", Phase::shadow_async);
         EXPECT_EQ(refusal(scenario, {}), "");
+        const auto elsewhere = deployment.etcd().url("other");
         auto other_etcd = as_fleet(scenario);
-        other_etcd.push_back("--state=" + deployment.etcd().url("other"));
+        other_etcd.push_back("--state=" + elsewhere);
         EXPECT_THAT(refusal(scenario, other_etcd), HasSubstr("lacks the state"));
+        const std::string backup = Host::current().directory() / "state.backup";
+        succeed(scenario.world(), {"state", "backup", "--state", deployment.etcd_place(), "--to", backup});
+        succeed(scenario.world(), {"state", "restore", "--state", elsewhere, "--from", backup});
+        EXPECT_THAT(refusal(scenario, other_etcd), HasSubstr("lacks the state")) << "it has an earlier one";
 
         ASSERT_TRUE(deployment.stop(proxies[0]));
         EXPECT_THAT(refusal(scenario, {}), HasSubstr("its first proxy is down"));
