@@ -6,6 +6,12 @@ from runner.rounds import PROGRAM, play, script_flags
 
 # The seed, the features and the steps.
 ROUNDS = {
+    "a_follower_shares_no_table_whose_owner_it_has_not_read": (
+        9000246,
+        "fleet shared_tables",
+        "create_first:905818 proxy_restart:739011 worker:161830 wait:893110 run:173739 run:532497 create:886927 "
+        "table_used_early:599911",
+    ),
     "a_pending_grant_is_no_gained_right": (
         370,
         "logins",

@@ -158,18 +158,11 @@ std::vector<routing::ClosedTable> undecided_tables(const std::set<TableName>& ea
     std::vector<routing::ClosedTable> undecided;
     for (const auto& name : user_tables(schemas)) {
         if (earlier.contains(name) || INJECT("control.guess_later_owner")) continue;
-        bool has_begun = false, is_complete = false, may_be_deleted = false;
-        for (const auto& migration : migrations) {
-            if (!migration.scope.covers_table(name.first, name.second)) continue;
-            if (migration.scope.all_tenants()) {
-                may_be_deleted |= migration.phase == routing::Phase::source_only;
-            } else {
-                has_begun |= migration.phase != routing::Phase::source_only;
-                is_complete |= migration.phase == routing::Phase::target_only;
-            }
-        }
-        // The leader routes the requests of shadowed tenants.
-        if (!is_complete && !(has_begun && may_be_deleted)) continue;
+        const auto may_lose_it = [&name](const Migration& migration) {
+            return !migration.scope.all_tenants() && migration.phase != routing::Phase::source_only &&
+                   migration.scope.covers_table(name.first, name.second);
+        };
+        if (std::ranges::none_of(migrations, may_lose_it)) continue;
         undecided.push_back({name.first, name.second, routing::ClosedTable::Rows::all,
                              fmt::format("this proxy has not read from etcd which migration owns the new table {}.{}; "
                                          "try again",

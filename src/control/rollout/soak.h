@@ -10,8 +10,8 @@
 
 namespace penumbra::control {
 
-/// Watches one wave after its last switch. The leader of a fleet serves every request of a shadowed migration, so its
-/// counters cover all proxies. Control shard.
+/// Watches one wave after its last switch. In a fleet, the counters of followers arrive up to a second
+/// late. Control shard.
 class Soak {
   public:
     /// A p99 of fewer answers says nothing.
