@@ -6,6 +6,13 @@ from runner.rounds import PROGRAM, play, script_flags
 
 # The seed, the features and the steps.
 ROUNDS = {
+    "a_failover_applies_no_unconfirmed_write_to_a_table_that_was_created_again": (
+        9600104,
+        "fleet replicas distance key_only_tables cursors client_timestamps concurrent_clients spare_nodes "
+        "skewed_clocks renamed_keyspaces",
+        "create_first:902509 cluster_killed:867258 run:937690 run:207763 create:643557 run:429699 "
+        "worker_lost_in_copy:746377 cluster_killed:744921 recreate_table:912719 failover:925174 state_backup:501186",
+    ),
     "a_follower_shares_no_table_whose_owner_it_has_not_read": (
         9000246,
         "fleet shared_tables",

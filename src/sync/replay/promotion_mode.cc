@@ -4,6 +4,7 @@
 
 #include <boost/container_hash/hash.hpp>
 
+#include "base/inject.h"
 #include "base/redact.h"
 #include "sync/io/requester.h"
 #include "sync/pending/at_risk_log.h"
@@ -62,8 +63,12 @@ Task<StepOutcome> PromotionMode::promote_statement(const RunningStep* step, Byte
     const auto write = decode_owed(payload);
     if (!write) co_return outcome_of(write.error());
     const auto written_at = item.entry.appended_at;
-    const auto sent =
-        co_await send(step, &std::get<Statement>(write.value()), written_at, EffectWrite::Kind::idempotent);
+    const auto was_emptied = [&](const Rows& rows) { return context_.control.was_emptied_since(rows, written_at); };
+    // Nobody relies on an unconfirmed write, and it would restore a row that a TRUNCATE or DROP has removed.
+    Status sent = fail(Errc::conflict, "its table was truncated or dropped since");
+    if (item.kind == Item::Kind::mutation || std::ranges::none_of(item.rows, was_emptied) ||
+        INJECT("sync.replay_after_truncate"))
+        sent = co_await send(step, &std::get<Statement>(write.value()), written_at, EffectWrite::Kind::idempotent);
     if (!sent && sent.error().code == Errc::cancelled) co_return outcome_of(sent.error());
     if (!sent && item.kind == Item::Kind::mutation)
         co_return StepOutcome{StepOutcome::Kind::refused, to_string(sent.error())};
