@@ -115,8 +115,8 @@ void PendingEntries::append(PendingForm form, const WriteOutcome& outcome) {
     progress_.primary = outcome.primary;
     encode_default_ttls(request_.pieces, head_);
     if (form == PendingForm::rows || form == PendingForm::lists) footprint_of(request_, outcome).append_to(head_);
-    const bool is_repeated =
-        (outcome.primary.outcome == LegOutcome::ok || form == PendingForm::for_both) && !shard_.journal_is_full();
+    const bool is_repeated = (outcome.primary.outcome == LegOutcome::ok || form == PendingForm::for_both) &&
+                             form != PendingForm::rows && !shard_.journal_is_full();
     if (!is_repeated || request_.traits.mirroring == Mirroring::resync) raise_floors(shard_, request_, outcome);
     const bool may_replay = outcome.acceptance || form == PendingForm::for_both;
     if (form == PendingForm::rows && !intents_.empty() && !outcome.is_decided()) {

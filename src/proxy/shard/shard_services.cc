@@ -33,7 +33,8 @@ ShardServices::ShardServices(ProxyContext& context, routing::RouterPtr router)
       deadlines_(Shard::here()),
       stats_{.answer_times = context.answer_times->add_shard(),
              .served = context.served->add_shard(),
-             .journal_demand = context.journal_demand->add_shard()},
+             .journal_demand = context.journal_demand->add_shard(),
+             .recent_wall_micros = Shard::here().clock().wall_micros()},
       timestamps_(Shard::here().clock()) {
     for (std::size_t side = 0; side < 2; ++side) {
         pools_[side] = &context.clusters[side]->pool();

@@ -99,13 +99,15 @@ TEST(KeyspaceNames, TheReportOfARefusedChangeHasTheTargetsName) {
     Scenario::play({}, [](Scenario& scenario) {
         auto& world = scenario.world();
         launch_with_map(world, world.deployment.proxies().front(), "shop=store");
-        scenario.begin("acme", Phase::shadow_sync);
+        succeed(world, {"schema", "copy"});
+        succeed(world, {"migration", "create", "acme", "--tenant", "acme"});
+        succeed(world, {"switch", "acme", "--to", "shadow_async"});
         world.site(Side::target).cluster().refuse_statements_with("coupon");
         outcome_at(world.deployment.contact_points(), "ALTER TABLE shop.orders ADD coupon text");
         const auto report = world.command({"schema", "report"}).output;
         EXPECT_THAT(report, HasSubstr("ALTER TABLE store.orders ADD coupon text"));
         EXPECT_THAT(report, Not(HasSubstr("TABLE shop.")));
-        EXPECT_THAT(world.command({"switch", "acme", "--to", "target_primary", "-o", "json"}).output,
+        EXPECT_THAT(world.command({"switch", "acme", "--to", "shadow_sync", "-o", "json"}).output,
                     HasSubstr("refused `ALTER TABLE store.orders"));
     });
 }

@@ -22,10 +22,20 @@ void stand_by_with_sessions(Scenario& scenario) {
         scenario.world().site(side).execute(
             "CREATE TABLE shop.sessions (tenant_id text PRIMARY KEY, v int, s set<int>)");
     ASSERT_TRUE(deployment.stop(deployment.proxies().front()));
-    deployment.launch(deployment.proxies().front(), {"--collection-ttl", "shop.sessions=row"});
+    // A sample of this small table would find the difference too.
+    deployment.launch(deployment.proxies().front(),
+                      {"--collection-ttl", "shop.sessions=row", "--verify.sample-period", "0s"});
     std::this_thread::sleep_for(Seconds(4));
     scenario.begin("acme", Phase::shadow_sync);
     std::this_thread::sleep_for(Seconds(60));
+    // These open the connections of writes and replays, and use up the comparisons of a new statement.
+    Client client(deployment.contact_points());
+    auto& target = scenario.world().site(Side::target);
+    for (const auto node : target.members()) target.cluster().overload(node, Millis(100));
+    for (int i = 0; i < 6; ++i) {
+        ASSERT_TRUE(client.execute({kNewSession}));
+        std::this_thread::sleep_for(Seconds(1));
+    }
 }
 
 void end_freeze(Scenario& scenario, Side side) {
@@ -51,7 +61,6 @@ TEST(LateExpiry, AWriteToAFrozenShadowExpiresInTime) {
     Scenario::play({}, [](Scenario& scenario) {
         stand_by_with_sessions(scenario);
         Client client(scenario.deployment().contact_points());
-        ASSERT_TRUE(client.execute({"SELECT * FROM shop.sessions WHERE tenant_id = 'acme'"}));
         scenario.world().site(Side::target).freeze_all();
         const auto expiry = elapsed() + kSessionTtl;
         ASSERT_TRUE(client.execute({kNewSession}));
@@ -61,13 +70,15 @@ TEST(LateExpiry, AWriteToAFrozenShadowExpiresInTime) {
 }
 
 TEST(LateExpiry, AReplayToAFrozenShadowExpiresInTime) {
-    Scenario::play({}, [](Scenario& scenario) {
+    Scenario::play({"replicas"}, [](Scenario& scenario) {
         stand_by_with_sessions(scenario);
         auto& target = scenario.world().site(Side::target);
-        target.cluster().overload(0, Seconds(1));
+        // Unavailable tells the proxy that its own attempt cannot arrive.
+        for (const std::size_t node : {1U, 2U}) target.cluster().mark_down(node);
         const auto expiry = elapsed() + kSessionTtl;
         ASSERT_TRUE(Client(scenario.deployment().contact_points()).execute({kNewSession}));
         target.freeze_all();
+        for (const std::size_t node : {1U, 2U}) target.cluster().mark_up(node);
         end_freeze(scenario, Side::target);
         expect_session_until(scenario, expiry);
     });
@@ -77,7 +88,6 @@ TEST(LateExpiry, AWriteToAFrozenPrimaryExpiresOnBothClustersAtOnce) {
     Scenario::play({}, [](Scenario& scenario) {
         stand_by_with_sessions(scenario);
         Client client(scenario.deployment().contact_points());
-        ASSERT_TRUE(client.execute({"SELECT * FROM shop.sessions WHERE tenant_id = 'acme'"}));
         scenario.world().site(Side::source).freeze_all();
         ASSERT_FALSE(client.execute({kNewSession}));
         const auto expiry = elapsed() + kFreeze + kSessionTtl;

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 #include <gmock/gmock.h>
 
+#include "sim/os/network.h"
 #include "sim/os/simulation.h"
 #include "sim/scenarios/scenario.h"
 
@@ -58,13 +59,18 @@ TEST(Timestamps, ARefusedWriteDoesNotOutlastThatOfASlowClock) {
 }
 
 TEST(Timestamps, ADeletionThatTheShadowRefusedHidesTheWriteOfASlowClock) {
-    Scenario::play({}, [](Scenario& scenario) {
-        stand_by_with_docs(scenario);
-        scenario.world().site(Side::target).cluster().refuse_statements_with("v = null");
-        ASSERT_TRUE(update_doc(scenario, "v = null", Seconds(0)));
-        ASSERT_TRUE(update_doc(scenario, "v = 1", Seconds(20), cql::Consistency::any));
-        EXPECT_EQ(doc_on(scenario, Side::target), doc_on(scenario, Side::source));
-    });
+    for (const bool is_replayed : {false, true}) {
+        Scenario::play({}, [is_replayed](Scenario& scenario) {
+            stand_by_with_docs(scenario);
+            if (is_replayed) scenario.set_links(Side::target, network::cut);
+            scenario.world().site(Side::target).cluster().refuse_statements_with("v = null");
+            ASSERT_TRUE(update_doc(scenario, "v = null", Seconds(0)));
+            scenario.set_links(Side::target, network::open);
+            std::this_thread::sleep_for(Seconds(10));
+            ASSERT_TRUE(update_doc(scenario, "v = 1", Seconds(20), cql::Consistency::any));
+            EXPECT_EQ(doc_on(scenario, Side::target), doc_on(scenario, Side::source));
+        });
+    }
 }
 
 TEST(Timestamps, ARepairDoesNotOutlastTheWriteOfASlowClock) {
@@ -141,8 +147,7 @@ TEST(Timestamps, AFailedWriteHidesNoWriteAfterASwitchAndACrash) {
         scenario.world().site(Side::source).cluster().refuse_writes(Seconds(1));
         ASSERT_FALSE(update_doc(scenario, "v = 1", Seconds(0)));
         scenario.change_primary("acme");
-        scenario.deployment().proxies().front().process->kill();
-        scenario.deployment().supervise();
+        scenario.deployment().kill(scenario.deployment().proxies().front());
         scenario.deployment().start_all();
         EXPECT_FALSE(update_doc(scenario, "v = 2", Seconds(40)));
         EXPECT_TRUE(update_doc(scenario, "v = 3", Seconds(0)));
