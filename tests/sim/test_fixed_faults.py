@@ -672,6 +672,11 @@ ROUNDS = {
         "create_first:520813 run:473594 follow_advice:162528 create:699018 drop_where_unused:472693 run:108500 "
         "follow_advice:276825 wait:674965 writes_refused:843646 create:175334 cleanup:710627",
     ),
+    "the_operator_heeds_the_verdict_after_the_loss_of_a_site": (
+        9000195,
+        "shared_tables",
+        "create_first:331924 guardrail:903356 rollout:463856 wait:54746 site_lost:259391",
+    ),
 }
 
 

@@ -92,6 +92,7 @@ void stall_cluster(World& world, Dice& dice) {
     for (int count = dice.between(1, 2); count > 0; --count) {
         auto& partition = *dice.pick(partitions);
         const auto row = dice.between(0, kRows - 1);
+        world.ever_differed.insert(&partition);  // Only a later timestamp can bring an earlier expiry.
         if (!world.session.write(partition, expiring_insertion(partition.table(), row, dice), dice)) break;
     }
     std::this_thread::sleep_for(end - elapsed());

@@ -237,6 +237,7 @@ void lose_site(World& world, Dice& dice) {
     world.deployment.start_all();
     std::this_thread::sleep_for(Seconds(5));
     world.command({"failover", "--all", "--to", survivor});
+    world.apply_remedies();  // No verdict after a restore is `safe`.
     // The first request may still use a connection to the lost host.
     if (!promised.empty()) world.session.read(*promised.front(), dice);
     for (auto* partition : promised) {
