@@ -677,6 +677,17 @@ ROUNDS = {
         "shared_tables",
         "create_first:331924 guardrail:903356 rollout:463856 wait:54746 site_lost:259391",
     ),
+    "a_second_copy_replaces_the_ttl_of_a_key_only_row": (
+        9500061,
+        "fleet key_only_tables statics ttl_locks",
+        "create_first:992872 follow_advice:986655 create_table:793645 link_outage:148258 worker:989358 cancel:483473 "
+        "link_outage:583227",
+    ),
+    "a_crash_keeps_the_ttls_that_were_seen": (
+        9000488,
+        "key_only_tables collections shared_tables ttl_locks",
+        "proxy_killed:939198 create_first:511272 run:560032 follow_advice:224541 create:365544",
+    ),
 }
 
 

@@ -38,6 +38,17 @@ void postpone_all(std::vector<RowKey>& keys, RowMarkers::Ends& ends, std::string
     ends.obstacle = std::move(obstacle);
 }
 
+std::shared_ptr<std::vector<KeyedWrite>> plan_markers(const Work& work, const ShapePtr& shape,
+                                                      const std::vector<RowKey>& keys, std::int64_t at) {
+    const WriteTimes times{work.wall_seconds(), work.pair.unknown_timestamp, at};
+    auto writes = std::make_shared<std::vector<KeyedWrite>>();
+    for (const auto& key : keys) {
+        for (auto& write : plan_writes(*shape, key, {}, Marker::by_insert, times).writes)
+            writes->push_back({shape, key, std::move(write)});
+    }
+    return writes;
+}
+
 /// TimeWindowCompactionStrategy is made for rows that expire.
 bool suggests_marker_ttl(const Observations& observations, const cql::Table& table) {
     const auto compaction = table.options.find("compaction");
@@ -123,17 +134,31 @@ Task<Result<std::vector<RowKey>>> RowMarkers::missing(ShapePtr shape, std::vecto
 }
 
 Task<Status> RowMarkers::begin(ShapePtr shape, std::vector<RowKey> keys) {
-    for (const auto at : marker_times(work_.pair.unknown_timestamp)) {
-        if (keys.empty()) co_return ok();
-        // A preloaded marker would hide a lower one, and end the row by a TTL that may be out of date.
-        if (work_.options.is_preloaded && at != work_.pair.unknown_timestamp) continue;
-        const WriteTimes times{work_.wall_seconds(), work_.pair.unknown_timestamp, at};
-        auto writes = std::make_shared<std::vector<KeyedWrite>>();
-        for (const auto& key : keys) {
-            for (auto& write : plan_writes(*shape, key, {}, Marker::by_insert, times).writes)
-                writes->push_back({shape, key, std::move(write)});
+    // A marker from files or from an earlier move would hide a lower one, and end the row by a TTL that may be out of
+    // date.
+    const auto highest = work_.pair.unknown_timestamp;
+    if (work_.options.is_preloaded) {
+        AWAIT_OK(work_.to.write_all(plan_markers(work_, shape, keys, highest)));
+        co_return ok();
+    }
+    if (work_.options.evidence.observations->contains(
+            {Observation::Kind::marker_ttl, shape->table().keyspace, shape->table().name}) &&
+        !INJECT("sync.keep_earlier_marker")) {
+        AWAIT_VALUE(auto absent, missing(shape, keys));
+        std::vector<RowKey> present;
+        for (auto next = absent.begin(); auto& key : keys) {
+            if (next != absent.end() && std::is_eq(shape->compare(*next, key))) {
+                ++next;
+            } else {
+                present.push_back(std::move(key));
+            }
         }
-        AWAIT_OK(work_.to.write_all(std::move(writes)));
+        AWAIT_OK(work_.to.write_all(plan_markers(work_, shape, present, highest)));
+        keys = std::move(absent);
+    }
+    for (const auto at : marker_times(highest)) {
+        if (keys.empty()) co_return ok();
+        AWAIT_OK(work_.to.write_all(plan_markers(work_, shape, keys, at)));
         AWAIT_VALUE(keys, missing(shape, std::move(keys)));
     }
     co_return ok();  // what is still missing was deleted since: the clients' deletion is on both clusters

@@ -268,6 +268,9 @@ bool Scan::may_lease(const Running& running) const {
     const auto& table = *running.table;
     if (running.split.is_lookup) return false;
     if (work_.options.has_gaps && work_.options.has_gaps()) return false;  // a member does not see the journal
+    // A member does not know that the shadow may have markers with a TTL to replace: see RowMarkers::begin().
+    const Observation marker_ttl{Observation::Kind::marker_ttl, shape.table().keyspace, shape.table().name};
+    if (reads_ == Reads::primary && work_.options.evidence.observations->contains(marker_ttl)) return false;
     return options_.lessor && !is_retrying_ && options_.lessor->members() > 0 && !shape.table().is_counter &&
            (reads_ == Reads::both || shape.tombstone_life() >= kMinTombstoneLife) &&
            table.useless_leases < std::max(kUselessLeasesAllowed, table.leases / 2);

@@ -74,6 +74,7 @@ void Round::show_hidden_ttls() {
             world_.session.use(proxy);
             world_.session.write(table->partitions.front(), expiring_insertion(*table, 0, dice), dice);
         }
+        std::this_thread::sleep_for(Seconds(1));  // A crash would lose what is not stored yet.
     }
 }
 

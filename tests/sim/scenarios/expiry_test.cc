@@ -309,5 +309,21 @@ TEST(Expiry, ALockWhoseTtlWasLostEndsAfterARestart) {
     });
 }
 
+TEST(Expiry, ACopyReplacesTheTtlThatAnEarlierMoveHasLeft) {
+    Scenario::play({}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        move_locks(scenario, 0, 0, Phase::shadow_sync);
+        Client client(scenario.deployment().contact_points());
+        const std::string insert = "INSERT INTO shop.locks (tenant_id, name) VALUES ('acme', 0)";
+        ASSERT_TRUE(client.execute({insert + " USING TTL 60"}));
+        succeed(world, {"cancel", "acme"});
+        ASSERT_TRUE(client.execute({insert}));
+        std::this_thread::sleep_for(Seconds(10));
+        succeed(world, {"run", "acme", "--until", "target_primary", "--repair"});
+        std::this_thread::sleep_for(Seconds(60));
+        EXPECT_EQ(rows_on_target(scenario), 1U);
+    });
+}
+
 }  // namespace
 }  // namespace penumbra::sim::rounds
