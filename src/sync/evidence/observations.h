@@ -47,7 +47,7 @@ struct Observation {
         purged_until = 20,
         /// The scope's shadow got key-only rows without their TTL. The value is their last expiry, in seconds.
         lost_ttls = 21,
-        /// The value is at or above the latest stray timestamp there: see TimestampFloors.
+        /// The value is a stray timestamp there, and the shape is its slot: see TimestampFloors.
         stray_on_source = 22,
         stray_on_target = 23,
         clock_lead = 24,  ///< A client's clock was ahead. The shape is an upper bound, in seconds.

@@ -2,8 +2,11 @@
 
 #include <algorithm>
 #include <charconv>
+#include <functional>
 #include <string>
+#include <vector>
 
+#include "base/capacities.h"
 #include "base/inject.h"
 
 namespace penumbra::sync {
@@ -12,6 +15,8 @@ namespace {
 
 constexpr std::int64_t kSecond = 1'000'000;
 constexpr auto kHighestFloor = 2 * TimestampFloors::kMostSkew;
+/// Of each cluster. This bounds the bytes that a switch adds to the state.
+constexpr std::size_t kRecordedStrays = 256;
 
 /// A floor that is too far ahead comes from a clock that has been set back since. It no longer counts.
 std::int64_t floor_in(const std::atomic<std::int64_t>& stored, std::int64_t now) {
@@ -25,23 +30,40 @@ void lift(std::atomic<std::int64_t>& stored, std::int64_t timestamp, std::int64_
     }
 }
 
+std::int64_t number_in(const Observation& observation) {
+    std::int64_t number = 0;
+    std::from_chars(observation.shape.data(), observation.shape.data() + observation.shape.size(), number);
+    return number;
+}
+
 }  // namespace
 
 void TimestampFloors::recall(std::int64_t now) {
     if (INJECT("sync.forget_timestamps")) return;
     for (const auto& [observation, at] : observations_->of_table(Observation::Kind::clock_lead, {}, {})) {
-        const auto& text = observation.shape;
-        std::int64_t seconds = 0;
-        std::from_chars(text.data(), text.data() + text.size(), seconds);
-        if (at / kPeriod + 1 >= now / kPeriod) raise_lead(std::min(seconds * kSecond, kMostSkew), now);
+        if (at / kPeriod + 1 >= now / kPeriod) raise_lead(std::min(number_in(observation) * kSecond, kMostSkew), now);
     }
     for (const auto side : routing::kSides) {
-        auto& strays = strays_[static_cast<std::size_t>(side)];
-        for (const auto& [observation, latest] : observations_->of_table(Observation::stray_on(side), {}, {})) {
-            lift(strays.of_all, latest, now);
-            lift(strays.latest, latest, now);
-            lift(highest_, latest, now);
+        // The number of a slot is one of its tokens.
+        for (const auto& [observation, timestamp] : observations_->of_table(Observation::stray_on(side), {}, {}))
+            add_stray(side, cql::Token(number_in(observation)), timestamp, now);
+    }
+}
+
+void TimestampFloors::record_strays(std::uint64_t epoch, std::int64_t now) {
+    if (recorded_epoch_.exchange(epoch) == epoch) return;
+    for (const auto side : routing::kSides) {
+        const auto kind = Observation::stray_on(side);
+        observations_->erase_if([kind](const Observation& one) { return one.kind == kind; });
+        if (!has_strays(side, now)) continue;
+        std::vector<std::pair<std::int64_t, std::size_t>> recent;
+        for (std::size_t at = 0; at < kSlots; ++at) {
+            const auto timestamp = floor_in(on(side).slots[at], now);
+            if (timestamp > now - kMostSkew) recent.emplace_back(timestamp, at);
         }
+        std::ranges::sort(recent, std::greater());
+        recent.resize(std::min({recent.size(), kRecordedStrays, capacities().observations_per_kind}));
+        for (const auto& [timestamp, at] : recent) observations_->add({kind, {}, {}, std::to_string(at)}, timestamp);
     }
 }
 
@@ -96,16 +118,12 @@ void TimestampFloors::add_stray(routing::Side side, cql::Token token, std::int64
     lift(strays.slots[slot(token)], timestamp, now);
     lift(strays.latest, timestamp, now);
     lift(highest_, timestamp, now);
-    if (timestamp <= floor_in(strays.observed, now)) return;
-    lift(strays.observed, timestamp + kSecond, now);
-    observations_->add({Observation::stray_on(side), {}, {}}, timestamp + kSecond);
 }
 
 bool TimestampFloors::is_below_stray(routing::Side side, cql::Token token, std::int64_t timestamp,
                                      std::int64_t now) const {
     // A driver's retry of the failed write has the same timestamp, and passes.
-    return timestamp >= now - kMostSkew &&
-           timestamp < std::max(floor_in(on(side).slots[slot(token)], now), floor_in(on(side).of_all, now));
+    return timestamp >= now - kMostSkew && timestamp < floor_in(on(side).slots[slot(token)], now);
 }
 
 }  // namespace penumbra::sync

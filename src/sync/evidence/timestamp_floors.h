@@ -22,8 +22,8 @@ namespace penumbra::sync {
 /// A *stray* timestamp is one that the shadow got from a failed write or from a repair's own clock. Nothing can lower
 /// it. Once that cluster is the primary, it would hide an earlier-dated write, so the proxy refuses such a write.
 ///
-/// The next process or leader gets the lead and the latest stray of each cluster as Observations. They change at most
-/// once a second, and only that takes a lock.
+/// The next process or leader gets the lead and the strays as Observations. Only those take a lock. A client's write
+/// makes one only if it raises the lead by a second.
 ///
 /// Any thread. Times are microseconds, and `now` is the wall clock.
 class TimestampFloors {
@@ -34,8 +34,11 @@ class TimestampFloors {
     explicit TimestampFloors(std::shared_ptr<Observations> observations = std::make_shared<Observations>())
         : observations_(std::move(observations)) {}
 
-    /// Takes what earlier processes have observed. Their latest stray counts for all partitions.
+    /// Takes what earlier processes have observed.
     void recall(std::int64_t now);
+    /// Makes Observations of the latest strays, once for each epoch: a stray matters only after a change of the
+    /// primary.
+    void record_strays(std::uint64_t epoch, std::int64_t now);
 
     /// Records the timestamp that a client gave a write.
     void see(std::int64_t timestamp, std::int64_t now);
@@ -67,8 +70,6 @@ class TimestampFloors {
     using Slots = std::array<std::atomic<std::int64_t>, kSlots>;
     struct Strays {
         std::atomic<std::int64_t> latest{0};
-        std::atomic<std::int64_t> observed{0};
-        std::atomic<std::int64_t> of_all{0};
         Slots slots{};
     };
     const Strays& on(routing::Side side) const { return strays_[static_cast<std::size_t>(side)]; }
@@ -84,6 +85,7 @@ class TimestampFloors {
     std::atomic<std::int64_t> highest_{0};
     Slots floors_{};
     std::array<Strays, 2> strays_;
+    std::atomic<std::uint64_t> recorded_epoch_{0};
 };
 
 }  // namespace penumbra::sync

@@ -147,6 +147,7 @@ TEST(Timestamps, AFailedWriteHidesNoWriteAfterASwitchAndACrash) {
         scenario.world().site(Side::source).cluster().refuse_writes(Seconds(1));
         ASSERT_FALSE(update_doc(scenario, "v = 1", Seconds(0)));
         scenario.change_primary("acme");
+        std::this_thread::sleep_for(Seconds(1));  // The next turn of the coordinator stores the timestamp.
         scenario.deployment().kill(scenario.deployment().proxies().front());
         scenario.deployment().start_all();
         EXPECT_FALSE(update_doc(scenario, "v = 2", Seconds(40)));

@@ -60,7 +60,7 @@ TEST_F(TimestampFloorsTest, OnlyRecentSkewCounts) {
     EXPECT_EQ(floors.lead(kNow + 400 * kSecond), 0);
 }
 
-TEST_F(TimestampFloorsTest, TheNextProcessRecallsTheLeadAndTheLatestStray) {
+TEST_F(TimestampFloorsTest, TheNextProcessRecallsTheLeadAndTheStrays) {
     using routing::Side;
     const auto observations = std::make_shared<Observations>();
     const auto first = std::make_unique<TimestampFloors>(observations);
@@ -70,7 +70,12 @@ TEST_F(TimestampFloorsTest, TheNextProcessRecallsTheLeadAndTheLatestStray) {
         first->see(kNow + 20 * kSecond + i, kNow);
         first->add_stray(Side::target, cql::Token(i), kNow + i, kNow);
     }
-    EXPECT_EQ(observations->version(), 2U);
+    EXPECT_EQ(observations->version(), 1U);
+    first->record_strays(1, kNow);
+    const auto recorded = observations->version();
+    first->add_stray(Side::target, cql::Token(100), kNow, kNow);
+    first->record_strays(1, kNow);
+    EXPECT_EQ(observations->version(), recorded);
 
     const auto next = std::make_unique<TimestampFloors>(observations);
     const auto now = kNow + 5 * kSecond;
@@ -78,7 +83,8 @@ TEST_F(TimestampFloorsTest, TheNextProcessRecallsTheLeadAndTheLatestStray) {
     EXPECT_EQ(next->lead(now), 21 * kSecond);
     EXPECT_TRUE(next->has_strays(Side::target, now));
     EXPECT_TRUE(next->is_below_stray(Side::target, cql::Token(99), kNow + 98, now));
-    EXPECT_FALSE(next->is_below_stray(Side::target, cql::Token(99), now, now));
+    EXPECT_FALSE(next->is_below_stray(Side::target, cql::Token(99), kNow + 99, now));
+    EXPECT_FALSE(next->is_below_stray(Side::target, cql::Token(500), kNow - kSecond, now));
     EXPECT_FALSE(next->has_strays(Side::source, now));
 
     const auto later = std::make_unique<TimestampFloors>(observations);
