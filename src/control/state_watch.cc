@@ -11,7 +11,7 @@ using routing::ScopeId;
 
 Task<void> StateWatch::store_observations(bool is_last) {
     if (!is_last && Shard::here().now() < store_observations_at_) co_return;
-    surroundings_.evidence.floors->record_strays(book_.epoch, Shard::here().clock().wall_micros());
+    surroundings_.evidence.floors->record_strays(book_.epoch.value(), Shard::here().clock().wall_micros());
     auto& observations = *surroundings_.evidence.observations;
     const auto version = observations.version();
     if (version == stored_observations_) co_return;

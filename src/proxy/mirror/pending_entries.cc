@@ -49,6 +49,15 @@ void encode_early_footprint(const ClientRequest& request, Bytes& head) {
     footprint.append_to(head);
 }
 
+bool names_partitions(const ClientRequest& request, Bytes& scratch) {
+    return std::ranges::all_of(request.pieces, [&scratch](const Piece& piece) {
+        return std::ranges::all_of(piece.plan->parts, [&](const PlanPart& part) {
+            return std::ranges::all_of(tokens_of(part, piece.values, scratch),
+                                       [](auto token) { return token.has_value(); });
+        });
+    });
+}
+
 }  // namespace
 
 bool has_unrepeatable_values(const ClientRequest& request, const ShardServices& shard) {
@@ -285,7 +294,13 @@ void PendingEntries::release() {
 bool PendingEntries::append_follow_ups(const WriteOutcome& outcome) {
     if (progress_.follow_ups_in_flight) return *progress_.follow_ups_in_flight > 0;
     auto& follow_ups = *shard_.context().follow_ups;
+    const auto scopes = pending_scopes(request_);
     auto terms = follow_ups.terms();
+    if (!may_change_late(request_, outcome, progress_.are_ranges)) {
+        const auto once = follow_ups.expiry_terms(routing::other(outcome.primary.side), scopes.front());
+        if (!once || !names_partitions(request_, shard_.scratch())) return false;
+        terms = *once;
+    }
     if (outcome.shadow.outcome == LegOutcome::unknown && adds_to_lists(request_, outcome.direct_effect)) {
         const auto& piece = request_.pieces.front();
         const std::optional given = outcome.direct_effect
@@ -297,7 +312,6 @@ bool PendingEntries::append_follow_ups(const WriteOutcome& outcome) {
     terms.is_refused = outcome.is_refused_for_good && outcome.shadow.outcome == LegOutcome::unknown;
     JournalEntries builder(request_, outcome, Shard::here().clock(), shard_.scratch());
     const auto entries = builder.resyncs();
-    const auto scopes = pending_scopes(request_);
     progress_.follow_ups_in_flight = INJECT("proxy.forget_follow_up") ? 0 : entries.size() * scopes.size();
     if (progress_.follow_ups_in_flight == 0U) return false;
     const auto on_response = [this](bool is_stored) {

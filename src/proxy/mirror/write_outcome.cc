@@ -44,20 +44,26 @@ bool may_replay_to_both(const ClientRequest& request, const LegResult& primary) 
            request.touches_rows();
 }
 
-bool may_arrive_late(const ClientRequest& request, const WriteOutcome& outcome, bool is_stored_as_ranges) {
+bool may_change_late(const ClientRequest& request, const WriteOutcome& outcome, bool is_stored_as_ranges) {
     const auto& primary = outcome.primary;
     if (request.is_committed() && primary.outcome != LegOutcome::ok && !may_replay_to_both(request, primary))
         return true;
-    // At one timestamp the later expiry wins, so no replay covers such a write.
-    const bool may_expire = request.any_plan(&Plan::may_expire) && !INJECT("proxy.trust_late_ttl");
     if (primary.outcome != LegOutcome::unknown) {
         return outcome.shadow.outcome == LegOutcome::unknown &&
                (adds_to_lists(request, outcome.direct_effect) || outcome.copies_row || outcome.direct_effect ||
-                outcome.is_refused_for_good || may_expire);
+                outcome.is_refused_for_good);
     }
-    if (may_replay_to_both(request, primary)) return is_stored_as_ranges || may_expire;
+    if (may_replay_to_both(request, primary)) return is_stored_as_ranges;
     // A serial read decides a condition. That resync is final, unless the coordinator has yet to begin the write.
     return !outcome.has_response || !request.is_conditional();
+}
+
+bool may_arrive_late(const ClientRequest& request, const WriteOutcome& outcome, bool is_stored_as_ranges) {
+    // At one timestamp the later expiry wins, so no replay covers a write with a TTL.
+    const bool is_unknown =
+        outcome.shadow.outcome == LegOutcome::unknown || may_replay_to_both(request, outcome.primary);
+    return may_change_late(request, outcome, is_stored_as_ranges) ||
+           (is_unknown && request.any_plan(&Plan::may_expire) && !INJECT("proxy.trust_late_ttl"));
 }
 
 std::optional<cql::Consistency> first_read_level(const ClientRequest& request, LegOutcome primary) {

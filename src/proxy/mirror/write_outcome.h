@@ -56,6 +56,8 @@ bool adds_to_lists(const ClientRequest& request, const DirectEffect* direct_effe
 bool may_replay_to_both(const ClientRequest& request, const LegResult& primary);
 
 /// Whether the rows may still change after their resync. `is_stored_as_ranges`: the journal had no room for the write.
+bool may_change_late(const ClientRequest& request, const WriteOutcome& outcome, bool is_stored_as_ranges);
+/// The same, or their expiry may.
 bool may_arrive_late(const ClientRequest& request, const WriteOutcome& outcome, bool is_stored_as_ranges);
 
 /// The level of the read that a resync must begin with. The write may be on one replica only, or be accepted by Paxos

@@ -4,6 +4,7 @@
 #include <functional>
 #include <utility>
 
+#include "base/capacities.h"
 #include "base/inject.h"
 #include "runtime/async.h"
 
@@ -14,6 +15,18 @@ FollowUpTerms FollowUps::terms(Nanos longer) const {
         return now + std::chrono::duration_cast<Micros>(time).count();
     };
     return {in(window_ + longer), in(kPatience + longer)};
+}
+
+std::optional<FollowUpTerms> FollowUps::expiry_terms(routing::Side shadow, routing::ScopeId scope) const {
+    const auto stream = follow_up_stream(shadow);
+    const auto most =
+        INJECT("sync.fill_follow_ups_with_ttls") ? SIZE_MAX : std::max<std::size_t>(capacities().follow_ups / 4, 1);
+    if (journal_.bytes_on_disk() >= max_journal_bytes_ || journal_.owed_of(stream, scope.value()).entries >= most ||
+        journal_.offered_since(stream, UINT64_MAX).released >= most)
+        return std::nullopt;
+    auto once = terms();
+    once.give_up_at = once.not_before;
+    return once;
 }
 
 void FollowUps::append(routing::Side shadow, routing::ScopeId scope, const FollowUpTerms& terms, BytesView resync,

@@ -34,6 +34,10 @@ class FollowUps {
     /// For a write that has just ended, and that may arrive for `longer` beyond the window.
     FollowUpTerms terms(Nanos longer = {}) const;
 
+    /// The same for a write of which only the expiry may differ. A sample or a verify finds that too, so such
+    /// follow-ups are not repeated, and get only a part of the capacity. Nothing if that is in use.
+    std::optional<FollowUpTerms> expiry_terms(routing::Side shadow, routing::ScopeId scope) const;
+
     /// `resync` is the payload of a resync. `done` runs on the calling shard, and never inside this call. It gets false
     /// if the journal did not store the entry: see take_lost().
     void append(routing::Side shadow, routing::ScopeId scope, const FollowUpTerms& terms, BytesView resync,

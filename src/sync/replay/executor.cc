@@ -98,10 +98,13 @@ Task<Result<Acceptance>> Executor::exchange(const Transmission* request, const G
 Task<void> Executor::expect_late_expiry(const Transmission* request) {
     const auto& item = *request->item;
     const auto queued = queue_.find(item);
-    if (!queued || std::exchange(queued->may_expire_late, true) || INJECT("sync.trust_late_ttl")) co_return;
-    auto terms = context_.follow_ups.terms();
-    terms.is_confirmed = item.kind == Item::Kind::mutation;
-    for (const auto& rows : item.rows) co_await context_.follow_ups.add(context_.side, item.scope(), terms, rows);
+    // A logged batch is in no migration, and the resync of a whole table would cost far more than the write.
+    const auto is_table = [](const Rows& rows) { return rows.partition_key.empty(); };
+    if (item.kind == Item::Kind::batch || std::ranges::any_of(item.rows, is_table)) co_return;
+    auto terms = context_.follow_ups.expiry_terms(context_.side, item.scope());
+    if (!queued || !terms || std::exchange(queued->may_expire_late, true) || INJECT("sync.trust_late_ttl")) co_return;
+    terms->is_confirmed = item.kind == Item::Kind::mutation;
+    for (const auto& rows : item.rows) co_await context_.follow_ups.add(context_.side, item.scope(), *terms, rows);
 }
 
 Task<Result<Acceptance>> Executor::transmit(Transmission* request) {

@@ -1,9 +1,11 @@
 // A frozen cluster applies its waiting writes when it returns, and counts their TTLs from then.
 
+#include <future>
 #include <thread>
 
 #include <gmock/gmock.h>
 
+#include "base/capacities.h"
 #include "sim/os/simulation.h"
 #include "sim/scenarios/scenario.h"
 
@@ -93,6 +95,29 @@ TEST(LateExpiry, AWriteToAFrozenPrimaryExpiresOnBothClustersAtOnce) {
         const auto expiry = elapsed() + kFreeze + kSessionTtl;
         end_freeze(scenario, Side::source);
         expect_session_until(scenario, expiry);
+    });
+}
+
+TEST(LateExpiry, ManyTimeoutsWithATtlDelayNoSwitch) {
+    Scenario::play({}, [](Scenario& scenario) {
+        auto values = capacities();
+        values.follow_ups = 8;
+        set_capacities(values);
+        stand_by_with_sessions(scenario);
+        scenario.world().site(Side::target).cluster().time_out_writes_with("/* slow */", std::nullopt);
+        std::vector<std::future<bool>> writes(40);
+        for (auto& write : writes) {
+            write = std::async(std::launch::async, [&scenario] {
+                return Client(scenario.deployment().contact_points())
+                    .execute({kNewSession + " /* slow */"})
+                    .has_value();
+            });
+        }
+        for (auto& write : writes) ASSERT_TRUE(write.get());
+        std::this_thread::sleep_for(Seconds(2));
+        scenario.world().site(Side::target).cluster().time_out_writes_with("", std::nullopt);
+        EXPECT_EQ(scenario.metric("penumbra_capacity_exceeded_total{capacity=\"follow_ups\"}").value_or(0), 0);
+        scenario.change_primary("acme");
     });
 }
 
