@@ -379,6 +379,10 @@ void NodeGroup::leave_shard_port(std::string_view why) {
     });
 }
 
+void NodeGroup::forget_refusal() {
+    if (is_refusal(last_error_)) retry_at_ = SteadyTime::min();
+}
+
 void NodeGroup::try_now() {
     if (closed_ || closed_to_new_) return;
     if (retry_timer_) Shard::here().cancel(retry_timer_);

@@ -39,6 +39,8 @@ class NodeGroup final : Connection::Owner {
     void open_missing();
     /// The node is said to be up again: the pause ends.
     void try_now();
+    /// If the node has refused the login, the next request asks again.
+    void forget_refusal();
     /// From now on nothing new: those that wait look for another node, what is in flight may end.
     void stop_opening();
     /// After stop_opening(): returns when nothing is in flight, at the deadline, or on `stop`.

@@ -184,6 +184,14 @@ void Pool::forget_what_was_said() {
     }
 }
 
+void Pool::forget_refusals() {
+    for (auto& group : open_groups_) {
+        for (auto& one : group->nodes_) {
+            if (one) one->forget_refusal();
+        }
+    }
+}
+
 void Pool::set_password(std::string password) {
     options_.credentials.password = std::move(password);
     if (options_.credentials.empty()) return;

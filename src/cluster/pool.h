@@ -103,6 +103,8 @@ class Pool {
     void disconnect(const Endpoint& node, const Error& why);
     /// The cluster answers after events were missed: nodes may be up again, and none waits to be tried.
     void forget_what_was_said();
+    /// Ends the pauses after refused logins. It opens no connection.
+    void forget_refusals();
 
     /// New connections of the service user log in with this password. Open ones stay, and no pause lasts.
     void set_password(std::string password);

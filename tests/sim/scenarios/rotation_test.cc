@@ -168,5 +168,24 @@ TEST(SlowLogin, AFirstLoginOutlastsTheLossOfTheSource) {
     }
 }
 
+TEST(Rotation, ARoleThatWasCopiedJustBeforeTheSwitchWorksAtOnce) {
+    Scenario::play({"logins"}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        succeed(world, {"roles", "copy"});
+        scenario.begin("acme", routing::Phase::shadow_sync);
+        const Login login{"billing", "secret"};
+        world.site(Side::source).execute("CREATE ROLE billing WITH LOGIN = true AND PASSWORD = 'secret'");
+        world.site(Side::source).execute("GRANT app TO billing");
+        Client client(scenario.deployment().contact_points(), &login);
+        for (int i = 0; i < 30; ++i) {
+            ASSERT_TRUE(client.execute({"DELETE FROM shop.orders WHERE tenant_id = 'acme' AND id = 99"}));
+            std::this_thread::sleep_for(Seconds(1));
+        }
+        succeed(world, {"roles", "copy"});
+        scenario.change_primary("acme");
+        EXPECT_TRUE(client.execute({scenario.partition("acme").select()}));
+    });
+}
+
 }  // namespace
 }  // namespace penumbra::sim::rounds
