@@ -2,6 +2,7 @@
 
 #include "base/capacities.h"
 #include "base/redact.h"
+#include "control/readiness/probe_window.h"
 #include "control/readiness/verdict.h"
 #include "cql/language/rewrite.h"
 #include "runtime/async.h"
@@ -45,11 +46,12 @@ Task<GateResult> StatementGate::judge(std::vector<proxy::UsedStatementPtr> state
     const auto total = statements.size();
     std::erase_if(statements, [this](const auto& one) { return accepted_.contains(one); });
     std::vector<std::string> problems;
-    for (std::size_t first = 0; first < statements.size(); first += kAtOnce) {
+    constexpr std::size_t kMostAtOnce = 1024;
+    ProbeWindow window(kAtOnce, kMostAtOnce);
+    for (auto next = statements.begin(); next != statements.end();) {
         std::vector<Task<std::string>> tries;
-        for (std::size_t i = first; i < std::min(first + kAtOnce, statements.size()); ++i)
-            tries.push_back(problem_of(statements[i], by));
-        const auto found = co_await when_all(std::move(tries));
+        while (next != statements.end() && tries.size() < window.size()) tries.push_back(problem_of(*next++, by));
+        const auto found = co_await window.run(std::move(tries));
         for (const auto& problem : found) {
             if (!problem.empty()) problems.push_back(problem);
         }

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "control/readiness/probe_window.h"
 #include "control/readiness/verdict.h"
 #include "cql/types/type.h"
 #include "runtime/async.h"
@@ -144,11 +145,12 @@ Task<GateResult> UserGate::judge(std::vector<proxy::Usage::User> users, Deadline
     std::erase_if(outdated_, [now = Shard::here().now()](const auto& one) { return now - one.second > kTrusted; });
     if (change == Change::failover)
         std::erase_if(to_try, [this](const auto* user) { return outdated_.contains(user->id); });
-    for (std::size_t first = 0; first < to_try.size() && problems.empty(); first += kAtOnce) {
+    constexpr std::size_t kMostAtOnce = 128;  // Each login takes a connection.
+    ProbeWindow window(kAtOnce, kMostAtOnce);
+    for (auto next = to_try.begin(); next != to_try.end() && problems.empty();) {
         std::vector<Task<std::vector<std::string>>> tries;
-        for (std::size_t i = first; i < std::min(first + kAtOnce, to_try.size()); ++i)
-            tries.push_back(problems_of(to_try[i], by));
-        const auto found = co_await when_all(std::move(tries));
+        while (next != to_try.end() && tries.size() < window.size()) tries.push_back(problems_of(*next++, by));
+        const auto found = co_await window.run(std::move(tries));
         for (const auto& some : found) problems.insert(problems.end(), some.begin(), some.end());
     }
     for (const auto* user : to_try) {

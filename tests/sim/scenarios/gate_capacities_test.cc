@@ -58,6 +58,17 @@ TEST(GateCapacities, ARefusedStatementOutlivesManyHarmlessOnes) {
     });
 }
 
+TEST(GateCapacities, ADistantTargetPreparesManyStatementsInTime) {
+    Scenario::play({}, [](Scenario& scenario) {
+        scenario.begin("acme", routing::Phase::shadow_sync);
+        scenario.world().set_distance(routing::Side::target, Millis(80));
+        Client client(scenario.deployment().contact_points());
+        for (int i = 0; i < 8000; ++i)
+            ASSERT_TRUE(client.execute({fmt::format("SELECT n AS n{} FROM shop.orders WHERE tenant_id = 'acme'", i)}));
+        EXPECT_THAT(dry_switch(scenario), testing::HasSubstr("can prepare all statement shapes"));
+    });
+}
+
 TEST(GateCapacities, UncheckedStatementsCloseTheGateUntilTheWindowHasPassed) {
     Scenario::play({}, [](Scenario& scenario) {
         set_capacities({.statement_shapes = 1, .unchecked_statements = 0});

@@ -260,7 +260,7 @@ TEST(NeverQuiet, ASwitchWaitsForABatchWithTheRowOfALateWrite) {
     Scenario::play({}, [](Scenario& scenario) {
         BusyTenant tenant(scenario);
         const auto batch =
-            batch_with_birch(scenario, "UPDATE shop.feeds SET n = 1 WHERE tenant_id = 'acme' AND id = 1");
+            batch_with_birch(scenario, "UPDATE shop.feeds SET n = 1 WHERE tenant_id = 'acme' AND id = 2");
         tenant.restart({}, {"--late-writes", "15s"});
         tenant.source().time_out_writes(1, kLate);
         ASSERT_FALSE(tenant.send(kAppend));
@@ -268,7 +268,7 @@ TEST(NeverQuiet, ASwitchWaitsForABatchWithTheRowOfALateWrite) {
         ASSERT_FALSE(tenant.send(batch));
         ASSERT_EQ(tenant.read(kEvents), "([1])");
         const std::jthread recovery([&] {
-            std::this_thread::sleep_for(Seconds(2));
+            std::this_thread::sleep_for(Seconds(6));
             tenant.target().time_out_writes_with("", std::nullopt);
         });
         tenant.switch_quickly();
