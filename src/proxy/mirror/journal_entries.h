@@ -72,7 +72,7 @@ class JournalEntries {
     /// `entry_of_part` gets the index of the entry for each part, unless it is null. A part then has one entry.
     Entries encode_resyncs(std::vector<std::size_t>* entry_of_part);
     /// The serialized keys of the partitions that a part names with IN. Empty if it has no such list, or if the request
-    /// has named too many.
+    /// has named too many or has several scopes.
     std::vector<Bytes> listed_partitions(const Piece& piece, const PlanPart& part);
     /// An empty `row` stands for the whole partition.
     void append_resync(const Piece& piece, const PlanPart& part, const ClusteringKey& row,

@@ -4,6 +4,8 @@
 #include <array>
 #include <utility>
 
+#include <fmt/format.h>
+
 #include "base/assert.h"
 #include "base/inject.h"
 #include "cql/language/parser.h"
@@ -72,16 +74,17 @@ Status take_removal(Reader& in, sync::CellRemovals& record, std::int64_t now) {
         TRY(key.emplace_back(), read_run(in));
     }
     if (key.empty()) {
-        record.add_scan(scope, table, due);
+        record.add_scan(table, due);
         return ok();
     }
-    if (partition_columns > key.size()) return fail(Errc::malformed, "a cell removal lacks a part of its key");
+    if (partition_columns > key.size())
+        return fail(Errc::malformed, fmt::format("a cell removal has only {} columns of its key", key.size()));
     sync::RowKey row;
     // No cluster has a row with such a key.
     if (!cql::append_partition_key(std::span(key).first(partition_columns), row.partition)) return ok();
     row.token = cql::murmur3_token(row.partition);
     for (const auto column : std::span(key).subspan(partition_columns)) row.clustering.push_back(copy_of(column));
-    record.add_row(scope, table, std::move(row), due);
+    record.add_row(scope, table, std::move(row), due, now);
     return ok();
 }
 

@@ -4,33 +4,35 @@
 
 namespace penumbra::sync {
 
-void CellRemovals::add_row(routing::ScopeId scope, const TableName& table, RowKey row, std::int64_t due) {
+void CellRemovals::add_row(routing::ScopeId scope, const TableName& table, RowKey row, std::int64_t due,
+                           std::int64_t now) {
+    constexpr std::int64_t kSoon = 5;
     const std::lock_guard lock(mutex_);
-    auto& own = tables_[{scope, table}];
-    auto known = own.rows.find(row);
-    if (known != own.rows.end()) {
-        if (known->second->first <= due) return;
-        own.by_time.erase(known->second);
-    } else if (size_ < max_rows_) {
-        known = own.rows.try_emplace(std::move(row)).first;
-        ++size_;
-    } else {
+    const auto found = tables_.find({scope, table});
+    const bool is_known = found != tables_.end() && found->second.rows.contains(row);
+    if (!is_known && size_ >= (due > now + kSoon ? max_rows_ / 2 : max_rows_)) {
         count_exceeded(Capacity::cell_removals);
-        if (!INJECT("sync.forget_left_out_removals")) schedule_scan(own, due);
+        if (!INJECT("sync.forget_left_out_removals")) schedule_scan(table, due);
         return;
     }
-    known->second = own.by_time.emplace(due, &known->first);
-    if (known->second == own.by_time.begin()) changed_.notify();
+    auto& own = found != tables_.end() ? found->second : tables_[{scope, table}];
+    auto& [key, time] = *own.rows.try_emplace(std::move(row)).first;
+    if (is_known && time->first <= due) return;
+    if (is_known) own.by_time.erase(time);
+    size_ += is_known ? 0 : 1;
+    time = own.by_time.emplace(due, &key);
+    if (time == own.by_time.begin()) changed_.notify();
 }
 
-void CellRemovals::add_scan(routing::ScopeId scope, const TableName& table, std::int64_t due) {
+void CellRemovals::add_scan(const TableName& table, std::int64_t due) {
     const std::lock_guard lock(mutex_);
-    schedule_scan(tables_[{scope, table}], due);
+    schedule_scan(table, due);
 }
 
-void CellRemovals::schedule_scan(Table& table, std::int64_t due) const {
-    if (table.scan && *table.scan <= due) return;
-    table.scan = due;
+void CellRemovals::schedule_scan(const TableName& table, std::int64_t due) {
+    auto& scan = tables_[{routing::kDefaultScope, table}].scan;
+    if (scan && *scan <= due) return;
+    scan = due;
     changed_.notify();
 }
 
@@ -45,12 +47,13 @@ std::vector<RowKey> CellRemovals::take_rows(routing::ScopeId scope, const TableN
          at = own.by_time.erase(at))
         taken.push_back(std::move(own.rows.extract(*at->second).key()));
     size_ -= taken.size();
+    if (own.rows.empty() && !own.scan) tables_.erase(found);
     return taken;
 }
 
-bool CellRemovals::take_scan(routing::ScopeId scope, const TableName& table, std::int64_t now) {
+bool CellRemovals::take_scan(const TableName& table, std::int64_t now) {
     const std::lock_guard lock(mutex_);
-    const auto found = tables_.find({scope, table});
+    const auto found = tables_.find({routing::kDefaultScope, table});
     if (found == tables_.end() || !found->second.scan || *found->second.scan > now) return false;
     found->second.scan.reset();
     return true;

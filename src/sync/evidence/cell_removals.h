@@ -15,7 +15,7 @@ namespace penumbra::sync {
 /// The rows that a client's write may leave without cells, at once or when a TTL ends. A copy gives every row a marker,
 /// so such a row may stay on one cluster only. RowWatch reads each one when it is due.
 ///
-/// A scan stands for the rows of a table that are not recorded. In memory only: after a restart,
+/// One scan stands for the rows of a table that are not recorded, in all scopes. In memory only: after a restart,
 /// Observation::Kind::cell_removal names the tables to scan. Times are seconds of the wall clock. Any thread.
 class CellRemovals {
   public:
@@ -23,15 +23,15 @@ class CellRemovals {
 
     explicit CellRemovals(std::size_t max_rows = capacities().cell_removals) : max_rows_(max_rows) {}
 
-    /// A row that is recorded already keeps the earlier time.
-    void add_row(routing::ScopeId scope, const TableName& table, RowKey row, std::int64_t due);
-    void add_scan(routing::ScopeId scope, const TableName& table, std::int64_t due);
+    /// A row that is recorded already keeps the earlier time. Rows that wait for a TTL get only half of the capacity.
+    void add_row(routing::ScopeId scope, const TableName& table, RowKey row, std::int64_t due, std::int64_t now);
+    void add_scan(const TableName& table, std::int64_t due);
     /// These two remove what is due. The caller adds it again if its read fails.
     std::vector<RowKey> take_rows(routing::ScopeId scope, const TableName& table, std::int64_t now, std::size_t most);
-    bool take_scan(routing::ScopeId scope, const TableName& table, std::int64_t now);
+    bool take_scan(const TableName& table, std::int64_t now);
 
     struct Due {
-        routing::ScopeId scope;
+        routing::ScopeId scope;  ///< of the row; a scan has the default scope
         TableName table;
         std::optional<std::int64_t> row, scan;  ///< the earliest of each
     };
@@ -48,7 +48,7 @@ class CellRemovals {
         std::optional<std::int64_t> scan;
     };
 
-    void schedule_scan(Table& table, std::int64_t due) const;
+    void schedule_scan(const TableName& table, std::int64_t due);
 
     const std::size_t max_rows_;
     Notifier changed_;

@@ -14,6 +14,11 @@ namespace {
 
 /// A search that takes longer belongs to the worker for large tables.
 constexpr Nanos kSmallTableTime = Seconds(3);
+constexpr Nanos kLongestScanPause = Seconds(600);
+
+bool has_proof(const WatchedScopes& scopes) {
+    return std::ranges::any_of(scopes, [](const auto& one) { return one.second.is_proven; });
+}
 
 bool has_row_markers(const cql::Table& table) {
     return !table.is_counter && table.compact == cql::Compact::no;
@@ -53,7 +58,7 @@ void RowWatch::inherit(routing::ScopeId id, const ReplayScope& scope, const cql:
             evidence.key_only_rows->set_unlisted(id, {table->keyspace, table->name}, updated_at_);
         if (evidence.observations->contains({Observation::Kind::cell_removal, table->keyspace, table->name}) &&
             !INJECT("sync.forget_removals_at_restart"))
-            evidence.cell_removals->add_scan(id, {table->keyspace, table->name}, updated_at_ / 1'000'000);
+            evidence.cell_removals->add_scan({table->keyspace, table->name}, updated_at_ / 1'000'000);
     }
 }
 
@@ -79,13 +84,12 @@ void RowWatch::update_scopes(const cql::Schema& schema) {
         if (known != before.end() && known->second.scope != scope.scope) edited.insert(id);
     }
     const auto is_obsolete = [&](routing::ScopeId id, const Checkpoint::TableName& name) {
-        const auto scope = scopes_.find(id);
-        const auto* table = schema.table(name.first, name.second);
-        return scope == scopes_.end() || edited.contains(id) || table == nullptr ||
-               !scope->second.scope.moves(*table, scope->second.tenant_column);
+        return !scopes_.contains(id) || edited.contains(id) || schema.table(name.first, name.second) == nullptr;
     };
     options_.evidence.key_only_rows->forget_if(is_obsolete);
-    options_.evidence.cell_removals->forget_if(is_obsolete);
+    options_.evidence.cell_removals->forget_if([&](routing::ScopeId id, const Checkpoint::TableName& name) {
+        return id == routing::kDefaultScope ? schema.table(name.first, name.second) == nullptr : is_obsolete(id, name);
+    });
     for (const auto& [id, scope] : scopes_) {
         const bool is_older = !before.contains(id) && scope.shadow_since < updated_before;
         if (scope.is_shadowed && (is_older || edited.contains(id))) inherit(id, scope, schema);
@@ -108,11 +112,16 @@ void RowWatch::schedule() {
         passes.due_at = std::min(passes.due_at.value_or(at), at);
     };
     const auto is_searched = [this](routing::ScopeId id) { return scopes_.contains(id) && scopes_.at(id).is_proven; };
+    const bool is_any_searched = has_proof(scopes_);
     // A time in the past keeps its distance, so the table that has waited longest goes first.
     const auto steady = [&](std::int64_t seconds) { return now + (Seconds(seconds) - Micros(clock.wall_micros())); };
     for (const auto& one : evidence.cell_removals->tables()) {
         if (one.row && is_searched(one.scope)) request(one.table, removals, steady(*one.row));
-        if (one.scan && is_searched(one.scope)) request(one.table, listing, steady(*one.scan));
+        if (!one.scan || !is_any_searched) continue;
+        // A table whose rows never fit is scanned for a third of the time.
+        const auto& last = tables_[one.table].of(listing);
+        const auto pause = std::min(2 * last.took, kLongestScanPause);
+        request(one.table, listing, std::max(steady(*one.scan), last.ended_at.value_or(SteadyTime()) + pause));
     }
     std::map<Checkpoint::TableName, Keys> recorded;
     for (const auto& one : evidence.key_only_rows->tables()) {
@@ -153,14 +162,16 @@ Task<void> RowWatch::follow_changes(RowWatch* self) {
     notifiers.insert(notifiers.end(),
                      {&self->pass_ended_, evidence.clusters_changed.get(), &evidence.observations->changed(),
                       &evidence.key_only_rows->changed(), &evidence.cell_removals->changed()});
+    std::pair<std::uint64_t, cql::SchemaPtr> updated_for;
     while (!self->stop_.requested()) {
         const auto seen = Notifier::version_of(notifiers);
         self->note_default_ttls();
-        if (const auto schema = self->clusters_.target.schema()) self->update_scopes(*schema);
+        // Client shards wait for the records while an update walks them.
+        const std::pair inputs(Notifier::version_of(self->options_.scopes_changed), self->clusters_.target.schema());
+        if (inputs.second && std::exchange(updated_for, inputs) != inputs) self->update_scopes(*inputs.second);
         self->schedule();
-        const bool has_proof = std::ranges::any_of(self->scopes_, [](const auto& one) { return one.second.is_proven; });
         for (auto& pass : self->running_) {
-            if (pass && !has_proof) pass->request();
+            if (pass && !has_proof(self->scopes_)) pass->request();
         }
         self->scheduled_.notify();
         // A turn reads every scope, so the changes of this time share one.

@@ -82,18 +82,44 @@ Result<ShapePtr> WatchPass::shape_of(const ReplayScope& scope, const cql::Table&
                             scope.tenant_column);
 }
 
-void WatchPass::enlist(routing::ScopeId id, const Checkpoint::TableName& name) {
+void WatchPass::enlist(routing::ScopeId id, const ReplayScope& scope, const cql::Table& table, bool is_swept) {
+    // Only the end of a row requires the proof, so one scan for cell removals serves all migrations.
+    if (!scope.is_proven && (!is_swept || id == routing::kDefaultScope)) return;
+    const Checkpoint::TableName name(table.keyspace, table.name);
+    if (!scope.scope.moves(table, scope.tenant_column)) {
+        // A batch is recorded for each of its scopes.
+        if (kind_ == Kind::removals) options_.evidence.cell_removals->take_rows(id, name, INT64_MAX, SIZE_MAX);
+        return;
+    }
     auto& record = *options_.evidence.key_only_rows;
     if (kind_ == Kind::recorded_rows && !record.has_keys(id, name)) return;
     if (kind_ == Kind::listing) {
         const bool is_unlisted = record.is_unlisted(id, name);
-        const bool is_swept = options_.evidence.cell_removals->take_scan(id, name, wall_seconds());
         if (!is_unlisted && !is_swept) return;
-        if (is_swept) swept_.push_back(id);
         findings_.has_unlisted_scope |= is_unlisted;
         record.begin_listing(id, name);
     }
     checks_[id].began_at = Shard::here().clock().wall_micros();
+}
+
+Task<bool> WatchPass::await_pending(StopSignal* stop) {
+    constexpr Nanos kPatience = Seconds(15);  // longer than the resync of a counter
+    if (INJECT("sync.scan_before_removal")) co_return true;
+    const auto by = Deadline::in(Shard::here().clock(), kPatience);
+    for (const auto& [id, result] : checks_) {
+        const auto scope = scopes_.find(id);
+        if (scope == scopes_.end()) continue;
+        WorkOptions journal;
+        options_.ask_journal(id, routing::other(scope->second.primary), journal);
+        const auto is_replayed = [&journal, began = result.began_at] {
+            const auto oldest = journal.oldest_owed();
+            return oldest == 0 || oldest > began;
+        };
+        if (is_replayed()) continue;
+        const bool in_time = co_await journal.replayed->wait_until(by, is_replayed, stop);
+        if (!in_time) co_return false;
+    }
+    co_return true;
 }
 
 Task<Status> WatchPass::run(Checkpoint::TableName name, StopSignal* stop) {
@@ -102,9 +128,13 @@ Task<Status> WatchPass::run(Checkpoint::TableName name, StopSignal* stop) {
     const auto* source = source_schema ? source_schema->table(name.first, name.second) : nullptr;
     const auto* target = target_schema ? target_schema->table(name.first, name.second) : nullptr;
     if (source == nullptr || target == nullptr) co_return ok();  // the gates report it
-    for (const auto& [id, scope] : scopes_) {
-        if (scope.is_proven && scope.scope.moves(*target, scope.tenant_column)) enlist(id, name);
-    }
+    auto& removals = *options_.evidence.cell_removals;
+    const bool is_swept = kind_ == Kind::listing && removals.take_scan(name, wall_seconds());
+    for (const auto& [id, scope] : scopes_) enlist(id, scope, *target, is_swept);
+    // The scan would see a cell whose removal is pending.
+    bool sees_removals = true;
+    if (is_swept) sees_removals = co_await await_pending(stop);
+    std::erase_if(checks_, [this](const auto& one) { return !scopes_.contains(one.first); });
     Status all = ok();
     if (kind_ == Kind::recorded_rows) {
         all = co_await check_recorded(source, target, stop);
@@ -121,9 +151,7 @@ Task<Status> WatchPass::run(Checkpoint::TableName name, StopSignal* stop) {
         Log("sync").info("removed copied rows that had expired on the other cluster",
                          {kv("table", target->cql_name()), kv("rows", ended_)});
     }
-    if (!all || stop->requested()) {
-        for (const auto id : swept_) options_.evidence.cell_removals->add_scan(id, name, wall_seconds());
-    }
+    if (is_swept && (!all || !sees_removals || stop->requested())) removals.add_scan(name, wall_seconds());
     if (stop->requested() || kind_ == Kind::removals) co_return all;
     const auto method = kind_ == Kind::listing ? KeyOnlyRows::Method::scan : KeyOnlyRows::Method::keys;
     for (auto& [id, result] : checks_) {
@@ -177,7 +205,7 @@ Task<Status> WatchPass::check_removals(const cql::Table* source, const cql::Tabl
             if (keys.empty()) continue;
             const auto shape = shape_of(scope->second, *source, *target);
             if (!shape) {
-                options_.evidence.cell_removals->add_scan(id, name, began);
+                options_.evidence.cell_removals->add_scan(name, began);
                 continue;
             }
             // A write of several scopes is recorded for each, and the table may have been created again.
@@ -199,7 +227,7 @@ Task<Status> WatchPass::read_removed(ShapePtr shape, Work* work, routing::Side o
     const auto id = work->pair.scope_id;
     const auto name = keyspace_and_table(*shape);
     const auto read_later = [&](const RowKey& key) {
-        evidence.cell_removals->add_row(id, name, key, wall_seconds() + 1);
+        evidence.cell_removals->add_row(id, name, key, wall_seconds() + 1, wall_seconds());
     };
     // The removal may not have reached the cluster yet.
     std::erase_if(keys, [&, &options = work->options](const RowKey& key) {
@@ -221,7 +249,7 @@ Task<Status> WatchPass::read_removed(ShapePtr shape, Work* work, routing::Side o
         if (classify(read.error()) == Failure::passing) {
             std::ranges::for_each(keys, read_later);
         } else {
-            evidence.cell_removals->add_scan(id, name, wall_seconds());
+            evidence.cell_removals->add_scan(name, wall_seconds());
         }
         co_return fail(read.error());
     }
@@ -232,7 +260,7 @@ Task<Status> WatchPass::read_removed(ShapePtr shape, Work* work, routing::Side o
         if (is_key_only(keys[i], *row)) {
             key_only.push_back(std::move(keys[i]));
         } else if (const auto due = last_expiry(evidence, *shape, *row)) {
-            evidence.cell_removals->add_row(id, name, std::move(keys[i]), *due);
+            evidence.cell_removals->add_row(id, name, std::move(keys[i]), *due, wall_seconds());
         }
     }
     if (key_only.empty()) co_return ok();
@@ -276,7 +304,8 @@ Task<Status> WatchPass::search(SplitRun* run, const ScopeGroup* group) {
                 keys.push_back(std::move(row.key));
             } else if (records_expiries && !row.key.is_static) {
                 if (const auto due = last_expiry(evidence, *shape, row.image))
-                    evidence.cell_removals->add_row(group->scope_of(*shape, row.key), name, row.key, *due);
+                    evidence.cell_removals->add_row(group->scope_of(*shape, row.key), name, row.key, *due,
+                                                    wall_seconds());
             }
         }
         std::vector<Task<Status>> tasks;
@@ -321,8 +350,8 @@ Task<Status> WatchPass::run_batch(Step step, ShapePtr shape, routing::ScopeId id
         if (!checked) checks_[id].obstacle = checked.error().what;
     } else if (kind_ == Kind::removals) {
         for (auto& key : keys)
-            options_.evidence.cell_removals->add_row(id, keyspace_and_table(*shape), std::move(key),
-                                                     wall_seconds() + 1);
+            options_.evidence.cell_removals->add_row(id, keyspace_and_table(*shape), std::move(key), wall_seconds() + 1,
+                                                     wall_seconds());
     }
     batches_.give(1);
     co_return checked;
@@ -394,7 +423,8 @@ Task<Status> WatchPass::take_ends(ShapePtr shape, Work* work, routing::Side on, 
         if (on == work->pair.primary && is_guess(key)) missing.push_back(resync_of(*shape, key));
         // A resync may have written the marker a moment ago.
         if (on != work->pair.primary && has_removals)
-            options_.evidence.cell_removals->add_row(id, keyspace_and_table(*shape), key, wall_seconds() + kReadAgain);
+            options_.evidence.cell_removals->add_row(id, keyspace_and_table(*shape), key, wall_seconds() + kReadAgain,
+                                                     wall_seconds());
     }
     record.remove(id, *shape, ends->newer);
     for (auto& row : missing) {

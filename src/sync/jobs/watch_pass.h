@@ -66,7 +66,9 @@ class WatchPass {
     WorkOptions work_options() const;
 
     /// Adds the scope to the pass if it has work of this kind.
-    void enlist(routing::ScopeId id, const Checkpoint::TableName& name);
+    void enlist(routing::ScopeId id, const ReplayScope& scope, const cql::Table& table, bool is_swept);
+    /// Waits for the present pending writes of the pass's scopes. Returns false if some stay.
+    Task<bool> await_pending(StopSignal* stop);
     Result<ShapePtr> shape_of(const ReplayScope& scope, const cql::Table& source, const cql::Table& target) const;
     Task<Status> check_recorded(const cql::Table* source, const cql::Table* target, StopSignal* stop);
     Task<Status> check_removals(const cql::Table* source, const cql::Table* target, StopSignal* stop);
@@ -94,7 +96,6 @@ class WatchPass {
     const Kind kind_;
     Findings findings_;
     std::map<routing::ScopeId, KeyOnlyRows::Check> checks_;  ///< has the scopes of the pass
-    std::vector<routing::ScopeId> swept_;                    ///< whose scan was taken from CellRemovals
     Permits batches_{kBatchesAtOnce};
     Density density_ = Density::dense;
     std::uint64_t ended_ = 0;

@@ -231,6 +231,19 @@ TEST(Expiry, ARowEndsOnAStandbyThatGotItsRemovalLate) {
     });
 }
 
+TEST(Expiry, ARowEndsWithARemovalThatIsPendingAtARestart) {
+    Scenario::play({}, [](Scenario& scenario) {
+        move_locks(scenario, 0, 3, Phase::shadow_sync);
+        auto& target = scenario.world().site(Side::target).cluster();
+        target.time_out_writes_with("owner = null", std::nullopt);
+        write_lock(scenario, "UPDATE shop.locks SET owner = null", "= 1");
+        restart_with(scenario, {});
+        std::this_thread::sleep_for(Seconds(8));
+        target.time_out_writes_with("", std::nullopt);
+        await_rows(scenario, 2, Seconds(30));
+    });
+}
+
 TEST(Expiry, ARowEndsWithACellThatExpiresAfterARestart) {
     Scenario::play({}, [](Scenario& scenario) {
         move_locks(scenario, 0, 3);

@@ -24,8 +24,10 @@ std::string draw_capacities(const Features& features, Dice dice) {
     draw("observations_per_kind", values.observations_per_kind, 1, 2);
     draw("sampled_write_keys", values.sampled_write_keys, 1, 8);
     draw("pending_window", values.pending_window, 1, 4);
-    // With a small window too, each steady append would take a resync of its own, and a distant target never catches up.
-    const bool must_coalesce = features.has(Feature::steady_appends) && values.pending_window < Capacities().pending_window;
+    // With a small window too, each steady append would take a resync of its own, and a distant target never catches
+    // up.
+    const bool must_coalesce =
+        features.has(Feature::steady_appends) && values.pending_window < Capacities().pending_window;
     draw("remembered_resyncs", values.remembered_resyncs, 1, 4, !must_coalesce);
     draw("pending_entries", values.pending_entries, 4, 32);
     draw("journal_segment_bytes", values.journal_segment_bytes, 512, 8192);

@@ -21,8 +21,8 @@ class CellRemovalsTest : public ::testing::Test {
 };
 
 TEST_F(CellRemovalsTest, ARowIsDueAtItsEarliestTime) {
-    for (const auto due : {20, 10, 30}) removals.add_row(scope, table, row(1), due);
-    removals.add_row(scope, table, row(2), 15);
+    for (const auto due : {20, 10, 30}) removals.add_row(scope, table, row(1), due, due);
+    removals.add_row(scope, table, row(2), 15, 15);
     EXPECT_EQ(removals.tables().at(0).row, 10);
     EXPECT_TRUE(removals.take_rows(scope, table, 9, 5).empty());
     EXPECT_EQ(removals.take_rows(scope, table, 100, 1), std::vector{row(1)});
@@ -31,14 +31,22 @@ TEST_F(CellRemovalsTest, ARowIsDueAtItsEarliestTime) {
 }
 
 TEST_F(CellRemovalsTest, AScanIsDueWithTheFirstRowThatDoesNotFit) {
-    for (const auto number : {1, 2, 40, 30}) removals.add_row(scope, table, row(number), number);
-    EXPECT_FALSE(removals.take_scan(scope, table, 29));
-    EXPECT_TRUE(removals.take_scan(scope, table, 30));
-    EXPECT_FALSE(removals.take_scan(scope, table, 100));
+    for (const auto number : {1, 2, 40, 30}) removals.add_row(scope, table, row(number), number, number);
+    EXPECT_FALSE(removals.take_scan(table, 29));
+    EXPECT_TRUE(removals.take_scan(table, 30));
+    EXPECT_FALSE(removals.take_scan(table, 100));
 
     removals.forget_if([](auto, const auto&) { return true; });
-    removals.add_row(scope, table, row(3), 1);
+    removals.add_row(scope, table, row(3), 1, 1);
     EXPECT_EQ(removals.tables().at(0).scan, std::nullopt) << "forgotten rows make room";
+}
+
+TEST_F(CellRemovalsTest, RowsThatWaitForATtlLeaveRoomForTheOthers) {
+    for (const auto number : {1, 2}) removals.add_row(scope, table, row(number), 3600, 0);
+    removals.add_row(scope, table, row(3), 2, 0);
+    EXPECT_EQ(removals.take_rows(scope, table, 2, 5), std::vector{row(3)});
+    EXPECT_FALSE(removals.take_scan(table, 3599));
+    EXPECT_TRUE(removals.take_scan(table, 3600));
 }
 
 }  // namespace
