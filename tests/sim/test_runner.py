@@ -31,7 +31,7 @@ def test_every_operation_and_every_verb_of_state_has_a_step():
 
 @pytest.mark.parametrize("features", ["concurrent_clients", "fleet,replicas,distance,collections,conditions,ttls",
                                       "standby,logins,replicas,spare_nodes,consistency_levels,retries"])
-@pytest.mark.parametrize("seed", [1, 2, 3])
+@pytest.mark.parametrize("seed", [2, 3, 4])
 def test_a_seed_repeats_its_round(seed, features):
     first = play(PROGRAM, seed, "--features", features)
     assert first.figures["requests answered"] > 0

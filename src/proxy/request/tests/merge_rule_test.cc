@@ -7,7 +7,8 @@
 #include <fmt/format.h>
 #include <gtest/gtest.h>
 
-namespace penumbra::proxy {
+// Its own namespace keeps the enumerators from the other tests of a unity build.
+namespace penumbra::proxy::merge_rule_test {
 namespace {
 
 using enum MergeStep;
@@ -218,4 +219,4 @@ TEST(MergeRule, AFollowerAnswersOnlyIfBothClustersAgree) {
 }
 
 }  // namespace
-}  // namespace penumbra::proxy
+}  // namespace penumbra::proxy::merge_rule_test
