@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include "fleet/rules.h"
+
 namespace penumbra::member {
 namespace {
 
