@@ -204,6 +204,7 @@ Task<Result<RowMarkers::Ends>> RowMarkers::end(ShapePtr shape, std::vector<RowKe
     on_ = on;
     Ends ends;
     bool is_saved = false;
+    const bool reaches_every_guess = work_.wall_micros() - kStillMoving >= work_.pair.unknown_timestamp;
     // A row that survives a deletion may have been inserted again, so each timestamp needs new evidence.
     for (std::size_t attempt = 0; attempt < marker_times(0).size(); ++attempt) {
         for (const auto& key : keys) {
@@ -225,6 +226,9 @@ Task<Result<RowMarkers::Ends>> RowMarkers::end(ShapePtr shape, std::vector<RowKe
         }
         AWAIT_OK(delete_at(shape, *purpose, attempt, &keys, &ends));
     }
+    // A marker that the copy wrote over a tombstone is as young as the shadowing, and outlasts an earlier deletion.
+    if (!reaches_every_guess && !keys.empty() && !INJECT("sync.take_young_guess_for_write"))
+        postpone_all(keys, ends, "shadowing has just begun");
     ends.newer = std::move(keys);
     work_.report.markers_ended += ends.ended.size();
     work_.report.markers_left += ends.newer.size() + ends.waiting.size();
