@@ -59,16 +59,26 @@ void LossWatch::see_replication(Side side) {
     std::size_t affected = 0;
     for (const auto& [id, migration] : book_.all()) {
         if (!routing::is_shadowed(migration.phase) || routing::primary_of(migration.phase) == side) continue;
-        std::array<sync::Extent::Tables, 2> tables;  // by repairs_on_read()
-        for (const auto* table : sync::tables_in_scope(*schema, migration.scope, tenant_column_)) {
-            const TableName name(table->keyspace, table->name);
-            if (raised.contains(name.first)) tables[repairs_on_read(side, name) ? 1 : 0][name].add({});
-        }
-        affected += tables[0].empty() && tables[1].empty() ? 0 : 1;
-        doubt_replicas(id, why, sync::Extent(std::move(tables[0])), true);
-        doubt_replicas(id, why, sync::Extent(std::move(tables[1])), false);
+        affected += doubt_keyspaces(migration, raised, why) ? 1 : 0;
     }
     if (affected > 0) log_.warn(why + "; a verify at ALL gives them their rows", {kv("migrations", affected)});
+}
+
+bool LossWatch::doubt_keyspaces(const Migration& migration, const std::set<std::string>& keyspaces,
+                                const std::string& why) {
+    const auto shadow = routing::other(routing::primary_of(migration.phase));
+    const auto schema = of(shadow).cluster->schema();
+    if (!schema) return false;
+    std::array<sync::Extent::Tables, 2> tables;  // by repairs_on_read()
+    for (const auto* table : sync::tables_in_scope(*schema, migration.scope, tenant_column_)) {
+        const TableName name(table->keyspace, table->name);
+        if (keyspaces.contains(name.first)) tables[repairs_on_read(shadow, name) ? 1 : 0][name].add({});
+    }
+    const bool has_tables = !tables[0].empty() || !tables[1].empty();
+    const auto id = migration.id;
+    doubt_replicas(id, why, sync::Extent(std::move(tables[0])), true);
+    doubt_replicas(id, why, sync::Extent(std::move(tables[1])), false);
+    return has_tables;
 }
 
 bool LossWatch::has_new_ring(Side side) {
@@ -104,6 +114,9 @@ void LossWatch::note(const sync::Finding& finding) {
     const bool is_primary_to_blame = finding.finder == sync::Finding::Finder::sample && is_whole_table &&
                                      !finding.shadow_only_lacks && has_new_ring(finding.primary) &&
                                      !has_new_ring(shadow) && !INJECT("control.trust_joined_primary");
+    // A node that has joined without one table lacks the others too. A sample misses that where its rows are newer.
+    const bool is_unstreamed = is_whole_table && finding.replicas_lack_rows && !finding.may_be_hinted &&
+                               has_new_ring(shadow) && !INJECT("control.doubt_one_table_after_join");
     const auto why = finding.quorums_differ
                          ? fmt::format("{} found differences in {}{}", name_of(finding.finder), table,
                                        is_explained || is_primary_to_blame ? " after nodes joined or left" : "")
@@ -134,6 +147,7 @@ void LossWatch::note(const sync::Finding& finding) {
                                  *proven_at < finding.read_at && finding.read_at < *proven_at + kAfterVerify;
         doubt_replicas(id, why, rows,
                        is_repeated || (finding.replicas_lack_rows && !repairs_on_read(shadow, finding.table)));
+        if (is_unstreamed && !is_repeated) doubt_keyspaces(*book_.find(id), {finding.table.first}, why);
     }
     if (std::uint64_t dropped = 0; !noted.empty() && log_limit_.pass(Shard::here().now(), dropped))
         log_.warn(why + "; Penumbra compares those rows",

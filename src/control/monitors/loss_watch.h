@@ -53,6 +53,8 @@ class LossWatch {
     /// Whether a read at ALL gives the table's rows to the replicas that lack them.
     bool repairs_on_read(routing::Side side, const TableName& table);
     void doubt_replicas(routing::ScopeId id, std::string why, sync::Extent rows, bool needs_operator);
+    /// The same for the migration's tables in these keyspaces. False if it has none there.
+    bool doubt_keyspaces(const Migration& migration, const std::set<std::string>& keyspaces, const std::string& why);
 
     Book& book_;
     std::array<Watched, 2> sides_;
