@@ -22,8 +22,10 @@ std::optional<FollowUpTerms> FollowUps::expiry_terms(routing::Side shadow, routi
     const auto most =
         INJECT("sync.fill_follow_ups_with_ttls") ? SIZE_MAX : std::max<std::size_t>(capacities().follow_ups / 4, 1);
     if (journal_.bytes_on_disk() >= max_journal_bytes_ || journal_.owed_of(stream, scope.value()).entries >= most ||
-        journal_.offered_since(stream, UINT64_MAX).released >= most)
+        journal_.offered_since(stream, UINT64_MAX).released >= most) {
+        count_exceeded(Capacity::follow_ups);
         return std::nullopt;
+    }
     auto once = terms();
     once.give_up_at = once.not_before;
     return once;
