@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "sim/application/mutations.h"
+#include "sim/steps/indexes.h"
 #include "sim/steps/place.h"
 
 namespace penumbra::sim::rounds {
@@ -96,7 +97,10 @@ void add_column_directly(World& world, Dice& dice, AppTable& table) {
     await_notice();
 }
 
-void drop_index(World& world, Dice& /*dice*/, AppTable& table) {
+/// Few rounds have created an index before, so the step can bring its own.
+void drop_index(World& world, Dice& dice, AppTable& table) {
+    if (!table.has_index) create_index(world, dice, table);
+    if (!table.has_index) return;
     world.older_files = {};
     if (world.session.change_schema(table, fmt::format("DROP INDEX {}_n", table.full_name()))) table.has_index = false;
 }
@@ -195,7 +199,9 @@ Step option_step(std::string_view name, int percent, int weight, TableTest test,
 }  // namespace
 
 Steps option_steps() {
-    const TableTest has_index = [](World&, const AppTable& table) { return table.has_index; };
+    const TableTest may_have_index = [](World& world, const AppTable& table) {
+        return table.has_index || can_index(world, table);
+    };
     const TableTest has_view = [](World&, const AppTable& table) { return table.has_view; };
     const auto has_no_foreign_keyspace = [](World& world) {
         return is_at_rest(world) && !world.site(Side::target).cluster().catalog().table(kForeignKeyspace, "wages");
@@ -207,7 +213,7 @@ Steps option_steps() {
         option_step("table_option_changes", 15, 4, is_any_at_rest, change_option),
         option_step("tombstones_purged", 5, 4, can_purge, purge_tombstones),
         option_step("column_added_directly", 3, 5, is_on_source_at_rest, add_column_directly),
-        option_step("drop_index", 30, 4, has_index, drop_index),
+        option_step("drop_index", 30, 4, may_have_index, drop_index),
         option_step("drop_view", 10, 3, has_view, drop_view),
         option_step("target_truncated", 2, 4, is_on_source_at_rest, truncate_target),
         option_step("target_has_tombstones", 3, 30, is_on_source_at_rest, leave_tombstones),

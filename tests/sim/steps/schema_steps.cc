@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "sim/application/mutations.h"
+#include "sim/steps/indexes.h"
 #include "sim/steps/step.h"
 
 namespace penumbra::sim::rounds {
@@ -82,14 +83,6 @@ void recreate_table(World& world, Dice& dice, AppTable& table) {
     if (!dice.percent(70)) return;
     auto& again = world.application.tables.add(table.keyspace, table.name, table.columns, table.key_form);
     again.is_in_use = world.session.send_ddl(again.definition) == Outcome::applied && !awaits_adoption(world);
-}
-
-/// The application waits for the build, as it would on one cluster.
-void create_index(World& world, Dice& /*dice*/, AppTable& table) {
-    const auto statement = fmt::format("CREATE INDEX {}_n ON {} (n)", table.name, table.full_name());
-    if (!world.session.change_schema(table, statement)) return;
-    std::this_thread::sleep_for(kLongestBuild);
-    table.has_index = true;
 }
 
 /// As a restore from another cluster's backup does. The operator then brings the table to the target.
@@ -172,9 +165,6 @@ Steps schema_steps() {
     const TableTest has_no_view = [](World&, const AppTable& table) { return !table.has_view; };
     const TableTest can_rename = [](World&, const AppTable& table) {
         return (table.key_form == KeyForm::tenant || table.key_form == KeyForm::other_name) && !table.has_view;
-    };
-    const TableTest can_index = [](World& world, const AppTable& table) {
-        return world.features.has(Feature::views) && table.columns == Columns::plain && !table.has_index;
     };
     return {
         schema_step("create_table", 30, 8, has_room, create_table),
