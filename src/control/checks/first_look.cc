@@ -27,7 +27,6 @@ std::optional<cql::Table> common_part(const Schemas& schemas, const TableName& n
 Task<std::set<std::string>> FirstLook::advance(Deadline by, std::function<bool(const cql::Table&)> is_explained) {
     constexpr std::size_t kTablesAtOnce = 8;
     constexpr int kAttempts = 3;
-    constexpr Seconds kTableTimeout{5};
     std::set<std::string> moved;
     const Schemas schemas{sessions_[0]->schema(), sessions_[1]->schema()};
     if (!schemas[0] || !schemas[1]) co_return moved;
@@ -43,8 +42,7 @@ Task<std::set<std::string>> FirstLook::advance(Deadline by, std::function<bool(c
             const auto table = common_part(schemas, open_->front().name);
             if (!table || moved.contains(table->keyspace) || !is_wanted(*table)) continue;
             asked.emplace_back(open_->front(), *table);
-            const auto table_by = Deadline::in(Shard::here().clock(), kTableTimeout);
-            looks.push_back(find_later_write(sessions_[0], sessions_[1], *table, columns_, table_by));
+            looks.push_back(find_later_write(sessions_[0], sessions_[1], *table, columns_));
         }
         const auto answers = co_await when_all(std::move(looks));
         for (std::size_t at = 0; at < asked.size(); ++at) {

@@ -9,6 +9,7 @@
 
 #include "base/inject.h"
 #include "base/log.h"
+#include "cql/types/elements.h"
 #include "runtime/async.h"
 #include "sync/io/requester.h"
 
@@ -19,8 +20,16 @@ namespace {
 constexpr std::size_t kSampledRows = 5000;
 constexpr std::size_t kRowsOfPartition = 50;
 constexpr std::size_t kSampledLookups = 32;
-constexpr Seconds kSearchTime{1};
+/// Cassandra loads a value to return its write time, and limits no page by bytes. Large pages would exhaust its heap.
+constexpr std::int32_t kLargeRowsInFlight = 64;
+/// Each step of a look stops after this time.
+constexpr Seconds kStepTime{1};
+constexpr Seconds kRequestTimeout{5};
 constexpr auto kNoStamp = std::numeric_limits<std::int64_t>::min();
+
+Deadline step_deadline() {
+    return Deadline::in(Shard::here().clock(), kStepTime);
+}
 
 std::int64_t newest_stamp(const RowSample::Stamps& stamps) {
     auto newest = kNoStamp;
@@ -67,8 +76,7 @@ void add_later_writes(const RowSample::Key& partition, const RowSample::Partitio
 /// Reads the samples of one table.
 class StampReader {
   public:
-    StampReader(const cql::Table& table, Deadline by) : table_(table) {
-        options_.by = by;
+    explicit StampReader(const cql::Table& table) : table_(table) {
         std::vector<std::string> keys;
         for (const auto* key : table.partition_key()) keys.push_back(cql::quote_identifier(key->name));
         select_ = fmt::format("SELECT token({})", fmt::join(keys, ", "));
@@ -81,6 +89,7 @@ class StampReader {
                 select_ += ", " + name;
             } else if (!column.type->is_multi_cell() && !column.type->is_collection()) {
                 select_ += fmt::format(", WRITETIME({})", name);
+                may_be_large_ |= cql::fixed_size(*column.type) == 0;
             } else {
                 continue;
             }
@@ -89,32 +98,45 @@ class StampReader {
         select_ += " FROM " + table.cql_name();
     }
 
+    std::size_t partitions_at_once() const { return may_be_large_ ? 1 : kSampledLookups; }
+
     /// The first rows in token order. Returns the token below which no partition is missing.
     Task<Result<std::int64_t>> read_first(cluster::Session* session, RowSample* sample) const {
-        const auto limit = fmt::format(" LIMIT {}", kSampledRows);
-        const auto per_partition = fmt::format(" PER PARTITION LIMIT {}", kRowsOfPartition);
+        const auto until = step_deadline();
         const std::vector<cql::Cell> none;
-        auto rows = co_await session->execute(select_ + per_partition + limit, none, options_);
+        auto text = select_ + fmt::format(" PER PARTITION LIMIT {}", kRowsOfPartition);
+        auto rows = co_await session->execute(text, none, page_options(*session, {}));
         // Cassandra before 3.6 has no PER PARTITION LIMIT.
-        if (!rows && sync::classify(rows.error()) != sync::Failure::passing)
-            rows = co_await session->execute(select_ + limit, none, options_);
-        CO_TRY(rows);
-        CO_TRY(auto* last, add(rows.value(), *sample));
-        if (rows.value().size() < kSampledRows) co_return std::numeric_limits<std::int64_t>::max();
+        if (!rows && sync::classify(rows.error()) != sync::Failure::passing) {
+            text = select_;
+            rows = co_await session->execute(text, none, page_options(*session, {}));
+        }
+        RowSample::Partition* last = nullptr;
+        for (std::size_t count = 0;;) {
+            CO_TRY(rows);
+            CO_TRY(auto* added, add(rows.value(), *sample));
+            if (added != nullptr) last = added;
+            count += rows.value().size();
+            if (!rows.value().paging_state()) co_return std::numeric_limits<std::int64_t>::max();
+            if (count >= kSampledRows || until.passed(Shard::here().now())) break;
+            const auto next = page_options(*session, *rows.value().paging_state());
+            rows = co_await session->execute(text, none, next);
+        }
+        if (last == nullptr) co_return std::numeric_limits<std::int64_t>::min();
         last->is_cut = true;
         co_return last->token;
     }
 
-    /// Reads on through the table until `until`, and adds the rows that were written last.
-    Task<Result<std::vector<LaterWrites::Cell>>> read_newest(cluster::Session* session, Deadline until,
-                                                             RowSample* sample) const {
+    /// Reads on through the table, and adds the rows that were written last.
+    Task<Result<std::vector<LaterWrites::Cell>>> read_newest(cluster::Session* session, RowSample* sample) const {
+        const auto until = step_deadline();
         std::multimap<std::int64_t, std::pair<LaterWrites::Cell, RowSample::Partition>> newest;
-        auto options = options_;
-        options.page_size = kSampledRows;
+        Bytes paging_state;
         const std::vector<cql::Cell> none;
         do {
+            const auto options = page_options(*session, std::move(paging_state));
             AWAIT_VALUE(const auto rows, session->execute(select_, none, options));
-            options.paging_state = rows.paging_state().value_or(Bytes());
+            paging_state = rows.paging_state().value_or(Bytes());
             RowSample page;
             CO_TRY(add(rows, page));
             for (const auto& [key, partition] : page.partitions) {
@@ -124,8 +146,8 @@ class StampReader {
                                                         RowSample::Partition{{row}, partition.token}));
                 if (newest.size() > kSampledLookups) newest.erase(newest.begin());
             }
-        } while (!options.paging_state.empty() && !until.passed(Shard::here().now()));
-        if (!options.paging_state.empty()) {
+        } while (!paging_state.empty() && !until.passed(Shard::here().now()));
+        if (!paging_state.empty()) {
             Log("control").warn(
                 "the state is new, and the target has a table that is too large to check for tenants that have moved. "
                 "If a state was lost, restore its backup",
@@ -146,7 +168,7 @@ class StampReader {
     Task<Status> read_row(cluster::Session* session, const LaterWrites::Cell* row, RowSample* sample) const {
         std::vector<cql::Cell> values;
         const auto text = select_ + where_of(*row, true, values);
-        AWAIT_VALUE(const auto rows, session->execute(text + " LIMIT 1", values, options_));
+        AWAIT_VALUE(const auto rows, session->execute(text + " LIMIT 1", values, request_options()));
         CO_TRY(add(rows, *sample));
         co_return ok();
     }
@@ -156,14 +178,14 @@ class StampReader {
         auto& partition = sample->partitions[key];
         const std::vector<cql::Cell> values(key.begin(), key.end());
         const auto limit = fmt::format(" LIMIT {}", kRowsOfPartition);
-        AWAIT_VALUE(const auto head, session->execute(select_ + where_ + limit, values, options_));
+        AWAIT_VALUE(const auto head, session->execute(select_ + where_ + limit, values, request_options()));
         CO_TRY(add(head, *sample));
         partition.is_cut = head.size() == kRowsOfPartition;
         if (!partition.is_cut) co_return ok();
         const auto* first = table_.clustering().front();
         const auto order =
             fmt::format(" ORDER BY {} {}", cql::quote_identifier(first->name), first->descending ? "ASC" : "DESC");
-        AWAIT_VALUE(const auto tail, session->execute(select_ + where_ + order + limit, values, options_));
+        AWAIT_VALUE(const auto tail, session->execute(select_ + where_ + order + limit, values, request_options()));
         CO_TRY(add(tail, *sample));
         co_return ok();
     }
@@ -174,11 +196,24 @@ class StampReader {
         std::vector<cql::Cell> values;
         const auto text = fmt::format("SELECT {} FROM {}{}", cql::quote_identifier(column->name), table_.cql_name(),
                                       where_of(*cell, column->kind == cql::ColumnKind::regular, values));
-        AWAIT_VALUE(const auto rows, session->execute(text + " LIMIT 1", values, options_));
+        AWAIT_VALUE(const auto rows, session->execute(text + " LIMIT 1", values, request_options()));
         co_return rows.empty() || !rows.cell(0, 0).has_value() ? Bytes() : copy_of(rows.cell(0, 0).bytes());
     }
 
   private:
+    static cluster::QueryOptions request_options() {
+        cluster::QueryOptions options;
+        options.by = Deadline::in(Shard::here().clock(), kRequestTimeout);
+        return options;
+    }
+
+    cluster::QueryOptions page_options(const cluster::Session& session, Bytes paging_state) const {
+        auto options = request_options();
+        options.page_size = may_be_large_ && !session.is_scylla() ? kLargeRowsInFlight : std::int32_t{kSampledRows};
+        options.paging_state = std::move(paging_state);
+        return options;
+    }
+
     std::string where_of(const LaterWrites::Cell& cell, bool names_row, std::vector<cql::Cell>& values) const {
         auto text = where_;
         values.assign(cell.partition.begin(), cell.partition.end());
@@ -217,7 +252,7 @@ class StampReader {
     }
 
     const cql::Table& table_;
-    cluster::QueryOptions options_;
+    bool may_be_large_ = false;
     std::string select_, where_;
     std::vector<const cql::ColumnDef*> selected_;  ///< after the token
 };
@@ -266,13 +301,16 @@ Task<Result<bool>> shows_later_write(TableLook* look) {
         const bool is_known = partition.token < horizon && !on_source.partitions[key].is_cut;
         if (!is_known || partition.is_cut) open.emplace(newest_stamp(partition), key);
     }
-    std::vector<Task<Status>> reads;
-    for (const auto& [stamp, key] : open) {
-        if (reads.size() == 2 * kSampledLookups) break;
-        reads.push_back(reader.read_ends(source, key, &on_source));
-        reads.push_back(reader.read_ends(target, key, &on_target));
+    while (open.size() > kSampledLookups) open.erase(std::prev(open.end()));
+    const auto until = step_deadline();
+    for (auto next = open.begin(); next != open.end() && !until.passed(Shard::here().now());) {
+        std::vector<Task<Status>> reads;
+        for (; next != open.end() && reads.size() < 2 * reader.partitions_at_once(); ++next) {
+            reads.push_back(reader.read_ends(source, next->second, &on_source));
+            reads.push_back(reader.read_ends(target, next->second, &on_target));
+        }
+        AWAIT_OK(sync::all_succeed(std::move(reads)));
     }
-    AWAIT_OK(sync::all_succeed(std::move(reads)));
     std::vector<Task<Status>> lookups;
     for (const auto& row : newest) {
         if (on_source.partitions.contains(row.partition)) lookups.push_back(reader.read_row(source, &row, &on_source));
@@ -297,8 +335,8 @@ Task<Result<bool>> shows_later_write(TableLook* look) {
 }  // namespace
 
 Task<Result<bool>> find_later_write(cluster::Session* source, cluster::Session* target, cql::Table table,
-                                    routing::TenantColumns columns, Deadline by) {
-    const StampReader reader(table, by);
+                                    routing::TenantColumns columns) {
+    const StampReader reader(table);
     TableLook look{source, target, reader, table, columns.of(table)};
     AWAIT_VALUE(const auto target_horizon, reader.read_first(target, &look.on_target));
     if (look.on_target.partitions.empty()) co_return false;
@@ -310,8 +348,7 @@ Task<Result<bool>> find_later_write(cluster::Session* source, cluster::Session* 
     if (!found || found.value() || is_whole || table.is_counter || INJECT("control.look_at_first_rows_only"))
         co_return found;
     // A tenant that has moved may have changed only a few rows. Those are the newest of the target.
-    const auto until = Deadline::in(Shard::here().clock(), kSearchTime);
-    AWAIT_VALUE(look.newest, reader.read_newest(target, until, &look.on_target));
+    AWAIT_VALUE(look.newest, reader.read_newest(target, &look.on_target));
     found = co_await shows_later_write(&look);
     co_return found;
 }

@@ -41,9 +41,9 @@ LaterWrites later_writes(const cql::Table& table, const routing::TenantKey& tena
                          const RowSample& target);
 
 /// Whether a later write has changed a table that both clusters have. An empty table costs one read. Any other costs
-/// the first 5,000 rows of each cluster, up to a second of the target's other rows, both ends of 32 partitions, and the
-/// values of 32 cells.
+/// the first 5,000 rows of each cluster, the target's other rows, and both ends of 32 partitions, each for a second at
+/// most, and the values of 32 cells.
 Task<Result<bool>> find_later_write(cluster::Session* source, cluster::Session* target, cql::Table table,
-                                    routing::TenantColumns columns, Deadline by);
+                                    routing::TenantColumns columns);
 
 }  // namespace penumbra::control

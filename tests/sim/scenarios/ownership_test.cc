@@ -1,5 +1,7 @@
 // Penumbra touches only what it brought, and a change of a table costs that table.
 
+#include <memory>
+#include <set>
 #include <thread>
 
 #include <fmt/format.h>
@@ -191,6 +193,33 @@ TEST(EmptyState, OneChangedRowAmongThousandsIsSeen) {
         world.site(Side::target).execute("UPDATE shop.ledger SET n = 2 WHERE tenant_id = 'acme' AND id = 60");
         lose_the_state(world);
         EXPECT_THAT(answer_to(world, ledger_of("acme") + " AND id = 1"), HasSubstr("empty state"));
+    });
+}
+
+// A node loads each value whose write time it returns. Thousands of large ones would exhaust its heap.
+TEST(EmptyState, RowsThatMayBeLargeAreReadInSmallPages) {
+    Scenario::play({}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        const auto pages = std::make_shared<std::multiset<std::size_t>>();
+        for (const auto side : routing::kSides) {
+            world.site(side).execute(
+                "CREATE TABLE shop.files (tenant_id text, id int, body text, "
+                "PRIMARY KEY (tenant_id, id))");
+            for (int row = 0; row < 400; ++row) {
+                world.site(side).execute(fmt::format(
+                    "INSERT INTO shop.files (tenant_id, id, body) VALUES ('t{}', {}, 'x') USING TIMESTAMP 5", row / 100,
+                    row));
+            }
+            world.site(side).cluster().observe({.on_read = [pages](const Read& read) {
+                if (read.table == "files") pages->insert(read.rows);
+            }});
+        }
+        world.site(Side::target).execute("UPDATE shop.files SET body = 'y' WHERE tenant_id = 't0' AND id = 50");
+        world.site(Side::source).execute("INSERT INTO shop.files (tenant_id, id) VALUES ('t0', 100)");
+        lose_the_state(world);
+        EXPECT_THAT(answer_to(world, "SELECT id FROM shop.files WHERE tenant_id = 't0'"), HasSubstr("empty state"));
+        ASSERT_FALSE(pages->empty());
+        EXPECT_LE(*pages->rbegin(), 64U);
     });
 }
 
