@@ -58,20 +58,32 @@ bool has_late_writer(const cql::Table& table, const Guesses& guesses, Nanos usag
     return std::ranges::any_of(seen.of_table(Observation::Kind::late_write, table.keyspace, table.name), is_late);
 }
 
+/// Earlier releases did not record Kind::marker_ttl. They waited for the table's default TTL after their copy.
+bool awaits_earlier_copy(const cql::Table& table, const Guesses& guesses) {
+    const auto& copied_at = guesses.migration.copy.finished_at;
+    if (table.default_ttl == 0 || guesses.side != Side::target || !copied_at) return false;
+    const auto recording = guesses.evidence.observations->of_table(Observation::Kind::records_key_only_rows, {}, {});
+    return !recording.empty() && guesses.migration.shadow_since < recording.begin()->second &&
+           guesses.now < *copied_at + table.default_ttl * kSecond;
+}
+
 enum class Markers : std::uint8_t { known, may_expire, expire };
 
 Markers markers_of(const cql::Table& table, const Guesses& guesses) {
     const auto& seen = *guesses.evidence.observations;
     const auto& migration = guesses.migration;
     const auto kind = Observation::guessed_markers_on(guesses.side);
-    // Past the capacity, one observation in the default scope stands for all scopes.
+    const bool is_inherited = awaits_earlier_copy(table, guesses);
+    // The first releases recorded no guesses. Past the capacity, one in the default scope stands for all scopes.
     const bool has_guesses =
+        (is_inherited && table.columns.size() == table.partition_key().size() + table.clustering().size()) ||
         seen.contains({kind, table.keyspace, table.name, {}, migration.id}) ||
         (seen.contains({kind, table.keyspace, table.name}) &&
          guesses.evidence.key_only_rows->may_have_guesses(migration.id, {table.keyspace, table.name}, guesses.side));
     const auto rule = has_guesses ? guesses.evidence.ttl_rules->find(table.keyspace, table.name) : std::nullopt;
     if (!has_guesses || (rule && rule->kind == sync::TtlRule::Kind::none)) return Markers::known;
-    if (!seen.contains({Observation::Kind::marker_ttl, table.keyspace, table.name})) return Markers::may_expire;
+    if (!is_inherited && !seen.contains({Observation::Kind::marker_ttl, table.keyspace, table.name}))
+        return Markers::may_expire;
     if (!rule || rule->kind != sync::TtlRule::Kind::fixed) return Markers::expire;
     // The search takes a moment to end the last row.
     constexpr WallMicros kNoticed = 5 * kSecond;

@@ -35,7 +35,7 @@ class HiddenTimes : public ::testing::Test {
         return lifetimes_gate({&table}, after(seconds), ended);
     }
 
-    const cql::Table table{"ks", "t"};
+    cql::Table table{"ks", "t"};
     routing::Side side = routing::Side::target;
     Migration migration;
     sync::Evidence evidence;
@@ -90,6 +90,23 @@ TEST_F(HiddenTimes, GuessedMarkersCountIfSuchRowsExpireAndOnlyARuleBoundsThem) {
     EXPECT_TRUE(lifetimes(3610).passed);
     set_rule("ks.t=none");
     EXPECT_TRUE(lifetimes().passed);
+}
+
+TEST_F(HiddenTimes, ACopyOfAnEarlierReleaseStillWaitsForTheDefaultTtl) {
+    table.default_ttl = 3600;
+    table.columns.resize(2);
+    table.columns[0].kind = cql::ColumnKind::partition_key;
+    table.columns[1].kind = cql::ColumnKind::regular;
+    evidence.observations->add({Kind::records_key_only_rows, {}, {}}, kCopied + 10 * kSecond);
+    EXPECT_TRUE(lifetimes(20).passed) << "the copy has found no row without cells";
+    table.columns[1].kind = cql::ColumnKind::clustering;
+    EXPECT_FALSE(lifetimes(20).passed) << "the table has only keys";
+    table.columns[1].kind = cql::ColumnKind::regular;
+    guess(Kind::guessed_markers_on_target);
+    EXPECT_FALSE(lifetimes(3599).passed);
+    EXPECT_TRUE(lifetimes(3600).passed);
+    migration.shadow_since = migration.copy.finished_at = kCopied + 15 * kSecond;
+    EXPECT_TRUE(lifetimes(20).passed) << "this release records whether the rows expire";
 }
 
 TEST_F(HiddenTimes, TheClusterWithTheOriginalMarkersNeedsNoWait) {
