@@ -16,12 +16,18 @@ namespace penumbra::app {
 
 namespace {
 
-/// What a running proxy reports. `status` and `settings` are null while its fleet has no leader.
+/// What a running proxy reports. `status` and `settings` are null while its fleet has no leader. `fleet` is null
+/// for the first releases, which lack that route.
 struct Running {
     bool is_first = false;
     boost::json::value fleet = {}, status = {}, settings = {};
 
-    bool is_fleet() const { return cli::find(fleet, "etcd/state") != nullptr; }
+    bool is_fleet() const {
+        if (!fleet.is_null()) return cli::find(fleet, "etcd/state") != nullptr;
+        return std::ranges::any_of(cli::list(settings, "settings"), [](const auto& one) {
+            return cli::text(one, "name") == "fleet-address" && !cli::text_or_empty(one, "value").empty();
+        });
+    }
     /// The API does not show secrets.
     bool has_other(const config::AnySetting& setting) const {
         return !setting.secret() && std::ranges::any_of(cli::list(settings, "settings"), [&](const auto& one) {
@@ -32,7 +38,7 @@ struct Running {
 };
 
 Result<std::optional<Running>> ask_running(const std::vector<std::string>& admins, const cli::Surroundings& around) {
-    constexpr unsigned kNotServing = 503;
+    constexpr unsigned kNoSuchRoute = 404, kNotServing = 503;
     for (const auto& admin : admins) {
         TRY(auto address, cli::AdminAddress::parse(admin));
         TRY(address.tls, cli::tls_of(address, {}, around.admin_tls));
@@ -45,7 +51,7 @@ Result<std::optional<Running>> ask_running(const std::vector<std::string>& admin
         const bool is_away = fleet ? fleet.value().status == kNotServing
                                    : http::is_unreachable(fleet.error()) || fleet.error().code == Errc::timeout;
         if (is_away) continue;
-        if (body(fleet).is_null())
+        if (body(fleet).is_null() && !(fleet && fleet.value().status == kNoSuchRoute))
             return fail(Errc::conflict,
                         fmt::format("the proxy at {} cannot be asked: {}", admin,
                                     fleet ? cli::text(fleet.value().document, "error/message") : fleet.error().what));
@@ -107,6 +113,8 @@ Status check_smaller_fleet(const Settings& settings, const Running& running) {
     const auto refuse = [](std::string_view why) -> Status {
         return fail(Errc::conflict, fmt::format("the fleet cannot shrink while {}; see `penumbra fleet`", why));
     };
+    if (running.fleet.is_null())
+        return fail(Errc::conflict, "upgrade the fleet before it shrinks, because its release hands no journal over");
     const auto self = std::ranges::find_if(proxies, [](const auto& one) { return cli::truth(one, "self"); });
     if (!running.is_first || self == proxies.end() || cli::text(*self, "role") == "lost")
         return refuse("its first proxy is down");

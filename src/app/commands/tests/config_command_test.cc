@@ -8,6 +8,7 @@
 #include <gtest/gtest.h>
 
 #include "app/settings/settings_page.h"
+#include "cli/tests/fake_server.h"
 #include "config/settings_file.h"
 
 namespace penumbra::app {
@@ -107,6 +108,22 @@ TEST(ConfigCommand, ChecksTheLiveConfig) {
     EXPECT_EQ(check("hold-timeout: 3s\n").status, 0);
     EXPECT_THAT(check("shards: 3\n").err, HasSubstr(":1: shards is not a live setting"));
     EXPECT_THAT(check("failover.after: 1s\n").err, HasSubstr("at least 5s"));
+}
+
+TEST(ConfigCommand, ReplacesAReleaseWithoutTheFleetRoute) {
+    const auto check = [](const char* settings) {
+        const cli::testing::FakeServer running([settings](const cli::testing::Asked& asked) -> cli::testing::Answered {
+            if (asked.line == "GET /v1/settings") return {200, settings};
+            if (asked.line != "GET /v1/status") return {404, R"({"error":{"code":"not_found","message":"no route"}})"};
+            // The check contacts no retired cluster.
+            return {200, R"({"clusters":{"source":{"state":"retired"},"target":{"state":"retired"}}})"};
+        });
+        return config({"check", file(kRight), "--replaces", running.address()});
+    };
+    const auto single = check(R"({"settings":[{"name":"fleet-address","value":""}]})");
+    EXPECT_EQ(single.status, 0) << single.err;
+    EXPECT_THAT(check(R"({"settings":[{"name":"fleet-address","value":"10.0.0.3"}]})").err,
+                HasSubstr("upgrade the fleet before it shrinks"));
 }
 
 TEST(ConfigCommand, TheExampleIsRight) {
