@@ -296,7 +296,8 @@ bool PendingEntries::append_follow_ups(const WriteOutcome& outcome) {
     auto& follow_ups = *shard_.context().follow_ups;
     const auto scopes = pending_scopes(request_);
     auto terms = follow_ups.terms();
-    if (!may_change_late(request_, outcome, progress_.are_ranges)) {
+    // A follower has no entry that replays its write, just as a full journal has none.
+    if (!may_change_late(request_, outcome, progress_.are_ranges || request_.flags.is_shared)) {
         const auto once = follow_ups.expiry_terms(routing::other(outcome.primary.side), scopes.front());
         if (!once || !names_partitions(request_, shard_.scratch())) return false;
         terms = *once;

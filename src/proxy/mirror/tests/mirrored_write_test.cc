@@ -31,9 +31,10 @@ struct WriteOwner final : MirroredWrite::Coordinator {
 class WriteToBoth : public RequestParts {
   protected:
     /// The primary has applied the write when this returns.
-    std::int16_t begin(const std::string& text) {
+    std::int16_t begin(const std::string& text, bool is_shared = false) {
         const auto stream = receive(text);
-        on([this] {
+        on([this, is_shared] {
+            request.flags.is_shared = is_shared;
             request.flags.is_mirrored = true;
             request.timestamp = shard->timestamps().next();
             EXPECT_TRUE(owner.write.emplace(*shard, request, *primary, *response, owner).begin());
@@ -78,6 +79,22 @@ TEST_F(WriteToBoth, DoesNotAskAShadowWhoseCircuitIsOpen) {
     complete();
     EXPECT_EQ(shard->counters().shadow_not_sent, 1U);
     EXPECT_TRUE(world.target->asked.empty());
+}
+
+TEST_F(WriteToBoth, GetsAFullFollowUpIfNeitherTheShadowNorTheLeaderTakesItFromAFollower) {
+    // The shard has no share any more, so the shadow is not asked.
+    begin(kAcmeWrite, true);
+    ASSERT_TRUE(owner.write->has_asked_leader());
+    on([this] {
+        owner.write->on_leader_end(AtLeader::unanswered);
+        owner.advance();
+    });
+    complete();
+    const auto follow_ups = world.follow_ups_for(Side::target);
+    ASSERT_EQ(follow_ups.size(), 1U);
+    const auto terms = sync::FollowUpTerms::decode(world.journal->read(follow_ups.front().entry.id).value()).value();
+    ASSERT_TRUE(terms.has_value());
+    EXPECT_GT(terms->give_up_at, terms->not_before) << "one that is only for a TTL may be left out";
 }
 
 TEST_F(WriteToBoth, RegistersAListChangeUntilItsEnd) {
