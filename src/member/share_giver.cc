@@ -23,16 +23,16 @@ constexpr Nanos kCountEvery = Seconds(1);
 /// Holds of a table come in series, and each recall takes a round trip.
 constexpr Nanos kTableLinger = Seconds(2);
 
-/// The shadow would give a follower's write its former default TTL.
+}  // namespace
+
 bool has_pending_default_ttl(const schema::OwedSchema& owed) {
     return std::ranges::any_of(routing::kSides, [&owed](routing::Side side) {
         return std::ranges::any_of(owed.list(side), [](const schema::OwedSchemaChange& change) {
-            return boost::algorithm::icontains(change.statement, "default_time_to_live");
+            return change.state != schema::OwedSchemaChange::State::refused &&
+                   boost::algorithm::icontains(change.statement, "default_time_to_live");
         });
     });
 }
-
-}  // namespace
 
 ShareGiver::ShareGiver(Membership& membership, proxy::Proxy& proxy, proxy::ProxyContext& context, Workflow workflow)
     : membership_(membership),

@@ -9,6 +9,10 @@
 
 namespace penumbra::member {
 
+/// Whether the shadow would give a follower's write a former default TTL. As in schema::DefaultTtlChanges, a refused
+/// change does not count.
+bool has_pending_default_ttl(const schema::OwedSchema& owed);
+
 /// Calls each follower while this proxy leads, and keeps the ShareTable. Control shard, but for proxy::Followers.
 class ShareGiver final : public proxy::Followers {
   public:
