@@ -172,7 +172,7 @@ Task<void> ShareGiver::serve(MemberId follower, fleet::Term term) {
 }
 
 void ShareGiver::take(MemberId follower, const ShareReport& report) {
-    table_.on_report(follower, report, lease_clock());
+    const auto added = table_.on_report(follower, report, lease_clock());
     auto& recent = *context_.recent_writes;
     const auto at = recent.now();
     sync::TableKeys tables;
@@ -186,11 +186,9 @@ void ShareGiver::take(MemberId follower, const ShareReport& report) {
     const auto now = control_.clock().wall_micros();
     context_.floors->see(now + report.client_lead, now);
     if (report.counts) slow_after_ = proxy_.add_counts(*report.counts);
-    if (!report.wanted || report.wanted->empty()) return;
-    fleet::Scopes ids(report.wanted->begin(), report.wanted->end());
-    for (const auto id : ids) recent.tables().note_client(id, at);
-    ids.insert(ShareTable::id_of(follower));
-    membership_.announce(ids);
+    if (!report.wanted) return;
+    for (const auto id : *report.wanted) recent.tables().note_client(id, at);
+    if (!added.empty()) membership_.announce(added);
 }
 
 void ShareGiver::note_gap() const {

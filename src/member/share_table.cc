@@ -114,7 +114,7 @@ ShareCall ShareTable::next_call(MemberId follower, const Facts& facts, SteadyTim
     return call;
 }
 
-void ShareTable::on_report(MemberId follower, const ShareReport& report, SteadyTime now) {
+fleet::Scopes ShareTable::on_report(MemberId follower, const ShareReport& report, SteadyTime now) {
     auto& one = followers_.at(follower);
     if (report.use.has_lost_writes) lose(one, now);
     one.reported = one.called;
@@ -126,7 +126,10 @@ void ShareTable::on_report(MemberId follower, const ShareReport& report, SteadyT
         one.version = 0;
         forget_routed();
     }
+    fleet::Scopes added;
     if (report.wanted) {
+        std::ranges::set_difference(*report.wanted, one.wanted, std::inserter(added, added.end()));
+        if (!added.empty()) added.insert(id_of(follower));
         one.wanted = *report.wanted;
         one.version = 0;
     }
@@ -136,6 +139,7 @@ void ShareTable::on_report(MemberId follower, const ShareReport& report, SteadyT
     if (one.omitted_since == SteadyTime::max()) one.lingering.clear();
     for (const auto& write : one.open)
         one.lingering.insert({write.scope, sync::AnnouncedTables::id_of_open(write.table)});
+    return added;
 }
 
 void ShareTable::on_failure(MemberId follower, SteadyTime now) {

@@ -57,8 +57,8 @@ class ShareTable {
     bool remove(fleet::MemberId follower, SteadyTime now);
 
     ShareCall next_call(fleet::MemberId follower, const Facts& facts, SteadyTime now);
-    /// The report on the last call.
-    void on_report(fleet::MemberId follower, const ShareReport& report, SteadyTime now);
+    /// The report on the last call. Returns what it adds to announced(), which keeps the rest from being retracted.
+    fleet::Scopes on_report(fleet::MemberId follower, const ShareReport& report, SteadyTime now);
     void on_failure(fleet::MemberId follower, SteadyTime now);
     /// Whether the next call could give the follower more.
     bool is_behind(fleet::MemberId follower) const;

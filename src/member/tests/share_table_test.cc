@@ -41,7 +41,7 @@ class Shares : public testing::Test {
         ShareReport report{.has_echo = call.echo != 0, .routed = routed, .at = now};
         report.use = {.open = std::move(open), .has_lost_writes = std::exchange(is_new_process, false)};
         report.wanted = std::move(wanted);
-        table.on_report(kFollower, decode_share_report(bytes_of(encode(report))).value(), now);
+        added = table.on_report(kFollower, decode_share_report(bytes_of(encode(report))).value(), now);
         return call;
     }
     void fail_for(Nanos duration) {
@@ -62,6 +62,7 @@ class Shares : public testing::Test {
     Epoch routed{5};
     bool is_new_process = false;
     proxy::Share share;
+    fleet::Scopes added;
 };
 
 TEST_F(Shares, AGrantRequiresAReportAndTheRoutesOfTheTerm) {
@@ -85,6 +86,17 @@ TEST_F(Shares, WritesWaitForTheirAnnouncement) {
     facts.is_announced = [](ScopeId) { return true; };
     exchange();
     EXPECT_EQ(share.writable, ShareIds{kAcme});
+}
+
+TEST_F(Shares, OnlyNewWishesAreAnnounced) {
+    grant_writes();
+    exchange({}, ShareIds{kAcme, kBirch, orders_id()});
+    EXPECT_EQ(added, (fleet::Scopes{kBirch, ShareTable::id_of(kFollower)}));
+    exchange({}, ShareIds{kBirch, orders_id()});
+    EXPECT_TRUE(added.empty());
+    fail_for(Seconds(8));
+    exchange({}, ShareIds{kBirch});
+    EXPECT_TRUE(added.contains(kBirch)) << "the wishes of a lost follower may have been retracted";
 }
 
 TEST_F(Shares, ARecallEndsWithAReportOrWithTheLease) {
