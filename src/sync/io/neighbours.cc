@@ -6,7 +6,9 @@
 
 #include <fmt/format.h>
 
+#include "cql/types/elements.h"
 #include "sync/io/row_stream.h"
+#include "sync/throttle/page_size.h"
 
 namespace penumbra::sync {
 
@@ -18,6 +20,8 @@ constexpr std::size_t kFewest = 3;
 constexpr std::size_t kMostBetween = 4;
 /// The largest page of a scan. A guardrail that allows the copy therefore allows this read.
 constexpr std::size_t kMostRows = 500;
+/// The first page of rows that may be large, unless the Requester has read smaller ones of the table.
+constexpr std::int32_t kFirstRows = 16;
 
 using Images = std::vector<std::optional<RowImage>>;
 
@@ -69,23 +73,39 @@ Question from_first_to_last(const TableShape& shape, ElementTimes times, std::sp
     return question;
 }
 
+/// ScyllaDB ends each page at a megabyte by itself, and Cassandra does not.
+bool may_have_large_pages(const TableShape& shape, const Requester& from) {
+    const auto has_any_size = [](const cql::ColumnDef& column) {
+        return !column.type->is_counter() && cql::fixed_size(*column.type) == 0;
+    };
+    return std::ranges::any_of(shape.columns(), has_any_size) && !from.session().is_scylla();
+}
+
 /// `into`: the run's places in the answer.
 Task<Status> read_run(ShapePtr shape, Requester* from, ElementTimes times, std::span<const RowKey> run,
                       std::optional<cql::Consistency> level, std::span<std::optional<RowImage>> into,
                       Density* density) {
-    auto question = from_first_to_last(*shape, times, run);
-    const auto most = static_cast<std::int32_t>(std::min(run.size() * kMostBetween, kMostRows));
-    auto read = co_await from->read_page(std::move(question.text), std::move(question.values), {}, most, level);
-    const bool too_much = !read && (replicas_fail(read.error()) || is_late(read.error()));
-    if (!read && !too_much) co_return fail(std::move(read.error()).in("reading rows of " + shape->cql_name()));
+    const auto question = from_first_to_last(*shape, times, run);
+    auto left = static_cast<std::int32_t>(std::min(run.size() * kMostBetween, kMostRows));
+    const auto name = shape->cql_name();
+    auto rows = may_have_large_pages(*shape, *from) ? std::max(kFirstRows, from->page_rows(name)) : left;
+    PageSize size(left, rows);
 
+    TableShape::Decoder decoder(shape, times, TableShape::Decoder::Rows::all);
     std::vector<RowItem> items;
-    if (read) {
-        TableShape::Decoder decoder(shape, times, TableShape::Decoder::Rows::all);
-        const auto now = Shard::here().clock().wall_micros() / 1'000'000;
-        CO_TRY(decoder.page(read.value(), now, items));
+    Bytes paging_state;
+    bool is_all = false;
+    for (std::size_t bytes = 0; !is_all && left > 0 && bytes < PageSize::kWantedBytes; rows = size.rows()) {
+        auto read = co_await from->read_page(question.text, question.values, paging_state, std::min(rows, left), level);
+        if (!read && (replicas_fail(read.error()) || is_late(read.error()))) break;
+        if (!read) co_return fail(std::move(read.error()).in("reading rows of " + name));
+        CO_TRY(decoder.page(read.value(), wall_seconds(), items));
+        left -= rows;
+        bytes += read.value().byte_count();
+        size.came(read.value().size(), read.value().byte_count());
+        paging_state = read.value().paging_state().value_or(Bytes());
+        is_all = paging_state.empty();
     }
-    const bool is_all = read && !read.value().paging_state();
     if (!is_all && density != nullptr) *density = Density::sparse;
     std::vector<Task<Status>> alone;
     auto next = items.begin();

@@ -44,6 +44,27 @@ TEST_F(NeighboursTest, OthersBetweenThemAreNotAllRead) {
     EXPECT_LT(table.largest_page, 2000U) << "of a thousand times as much";
 }
 
+TEST_F(NeighboursTest, LargeRowsBetweenThemAreReadInASmallPage) {
+    constexpr std::size_t kLarge = 100'000;
+    std::vector<Key> wanted;
+    for (int c = 0; c < 400; ++c) {
+        table.row(7, c).size = c % 4 == 1 ? 10 : kLarge;
+        if (c % 4 == 1) wanted.emplace_back(7, c);
+    }
+    EXPECT_EQ(sizes(wanted), std::vector<std::size_t>(100, 10));
+    EXPECT_LE(table.largest_page, 16 * kLarge);
+}
+
+TEST_F(NeighboursTest, PagesOfSmallRowsGrow) {
+    std::vector<Key> wanted;
+    for (int c = 0; c < 256; ++c) {
+        table.row(7, c).size = 10;
+        wanted.emplace_back(7, c);
+    }
+    EXPECT_EQ(sizes(wanted), std::vector<std::size_t>(256, 10));
+    EXPECT_EQ(session.asked.size(), 3U);
+}
+
 TEST_F(NeighboursTest, DeletedRowsBetweenThemDoNotHideThem) {
     for (int c = 0; c < 300; ++c) table.row(7, c).deleted = c != 0 && c != 150 && c != 299;
     EXPECT_EQ(sizes({{7, 0}, {7, 150}, {7, 299}}), (std::vector<std::size_t>{10, 10, 10}));
