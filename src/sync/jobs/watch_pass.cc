@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "sync/reconcile/row_comparer.h"
 #include "sync/scan/scan.h"
+#include "sync/throttle/page_size.h"
 
 namespace penumbra::sync {
 
@@ -22,6 +23,13 @@ Checkpoint::TableName keyspace_and_table(const TableShape& shape) {
 
 bool loses_cells(const Evidence& evidence, const Checkpoint::TableName& name) {
     return evidence.observations->contains({Observation::Kind::cell_removal, name.first, name.second});
+}
+
+std::size_t value_bytes(const RowImage& row) {
+    std::size_t bytes = 0;
+    for (const auto& cell : row.cells) bytes += cell.element.size() + cell.value.size();
+    for (const auto& list : row.wholes) bytes += list.value.size();
+    return bytes;
 }
 
 /// When the last cell of the row may have expired. Nothing if one of them stays.
@@ -240,28 +248,37 @@ Task<Status> WatchPass::read_removed(ShapePtr shape, Work* work, routing::Side o
     });
     const bool is_on_shadow = on != work->pair.primary;
     auto* const copy = is_on_shadow ? &work->to : &work->from;
-    co_await copy->reserve(keys.size());
-    auto reading =
-        read_neighbours(shape, copy, is_on_shadow ? work->to_times : work->from_times, keys, std::nullopt, &density_);
-    const auto read = co_await std::move(reading);
-    copy->release(keys.size());
-    if (!read) {
-        if (classify(read.error()) == Failure::passing) {
-            std::ranges::for_each(keys, read_later);
-        } else {
-            evidence.cell_removals->add_scan(name, wall_seconds());
-        }
-        co_return fail(read.error());
-    }
+    const auto times = is_on_shadow ? work->to_times : work->from_times;
+    // The cells that stay may be large, so a batch is read in parts of about a megabyte.
+    constexpr std::int32_t kFirstPart = 16;
+    PageSize size(kKeysPerBatch, kFirstPart);
     std::vector<RowKey> key_only;
-    for (std::size_t i = 0; i < keys.size(); ++i) {
-        const auto& row = read.value()[i];
-        if (!row) continue;
-        if (is_key_only(keys[i], *row)) {
-            key_only.push_back(std::move(keys[i]));
-        } else if (const auto due = last_expiry(evidence, *shape, *row)) {
-            evidence.cell_removals->add_row(id, name, std::move(keys[i]), *due, wall_seconds());
+    for (auto next = keys.begin(); next != keys.end();) {
+        const auto end = next + std::min<std::ptrdiff_t>(size.rows(), keys.end() - next);
+        const std::vector<RowKey> part(next, end);
+        co_await copy->reserve(part.size());
+        const auto read = co_await read_neighbours(shape, copy, times, part, std::nullopt, &density_);
+        copy->release(part.size());
+        if (!read) {
+            if (classify(read.error()) == Failure::passing) {
+                std::ranges::for_each(keys, read_later);
+            } else {
+                evidence.cell_removals->add_scan(name, wall_seconds());
+            }
+            co_return fail(read.error());
         }
+        std::size_t bytes = 0;
+        for (const auto& row : read.value()) {
+            const auto& key = *next++;
+            if (!row) continue;
+            bytes += value_bytes(*row);
+            if (is_key_only(key, *row)) {
+                key_only.push_back(key);
+            } else if (const auto due = last_expiry(evidence, *shape, *row)) {
+                evidence.cell_removals->add_row(id, name, key, *due, wall_seconds());
+            }
+        }
+        size.came(part.size(), bytes);
     }
     if (key_only.empty()) co_return ok();
     // The next check of the recorded keys may be a minute away.

@@ -1,5 +1,8 @@
 // Copied locks are key-only rows whose TTL no read shows. Penumbra has to end them on the target.
 
+#include <chrono>
+#include <map>
+#include <memory>
 #include <thread>
 
 #include <fmt/format.h>
@@ -216,6 +219,44 @@ TEST(Expiry, ACopiedRowWithoutAMarkerEndsWithItsLastCell) {
         await_rows(scenario, kRows - 3, Seconds(10));
         await_rows(scenario, kRows - 5, Seconds(110));
         EXPECT_LT(searched_rows(scenario, "target"), kRows / 5);
+    });
+}
+
+TEST(Expiry, LargeRowsThatLostACellAreReadAFewAtATime) {
+    Scenario::play({}, [](Scenario& scenario) {
+        constexpr std::size_t kRows = 100;
+        constexpr Millis kDelay{100};
+        auto& world = scenario.world();
+        for (const auto side : routing::kSides) {
+            world.site(side).execute(
+                "CREATE TABLE shop.files (tenant_id text, id int, body text, owner int, PRIMARY KEY (tenant_id, id))");
+        }
+        std::string ids;
+        for (std::size_t id = 0; id < kRows; ++id) {
+            world.site(Side::source)
+                .execute(fmt::format("INSERT INTO shop.files (tenant_id, id, body, owner) VALUES ('acme', {}, '{}', 1)",
+                                     id, std::string(70'000, 'x')));
+            ids += fmt::format("{}{}", id == 0 ? "" : ", ", id);
+        }
+        std::this_thread::sleep_for(Seconds(3));
+        scenario.begin("acme", Phase::shadow_sync);
+
+        const auto rows_by_time = std::make_shared<std::map<std::int64_t, std::size_t>>();
+        auto& target = world.site(Side::target).cluster();
+        target.delay_reads_with("body, ", kDelay);
+        target.observe({.on_read = [rows_by_time, kDelay](const Read& read) {
+            if (read.statement.find("body, ") == std::string::npos) return;
+            (*rows_by_time)[std::chrono::steady_clock::now().time_since_epoch() / kDelay] += read.rows;
+        }});
+        const auto removal = fmt::format("DELETE owner FROM shop.files WHERE tenant_id = 'acme' AND id IN ({})", ids);
+        ASSERT_TRUE(Client(world.deployment.contact_points()).execute({removal}));
+        std::this_thread::sleep_for(Seconds(10));
+        std::size_t all = 0;
+        for (const auto& [time, rows] : *rows_by_time) {
+            EXPECT_LE(rows, kRows / 4);
+            all += rows;
+        }
+        EXPECT_GE(all, kRows);
     });
 }
 
