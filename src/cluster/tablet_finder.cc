@@ -9,14 +9,38 @@
 
 namespace penumbra::cluster {
 
-Task<std::vector<cql::Uuid>> TabletFinder::hosts_of(Session* session, cql::Uuid table, cql::Token token) {
-    constexpr Nanos kLifetime = Seconds(10), kTimeout = Seconds(1);
+const std::vector<cql::Uuid>* TabletFinder::find(const cql::Uuid& table, cql::Token token) {
+    constexpr Nanos kLifetime = Seconds(10);
     const auto now = Shard::here().clock().now();
     std::erase_if(windows_, [&](const Window& one) { return now - one.read_at > kLifetime; });
     for (const auto& one : windows_) {
-        const auto tablet = one.by_last_token.lower_bound(token);
-        if (one.table == table && one.from <= token && tablet != one.by_last_token.end()) co_return tablet->second;
+        if (one.table != table || token < one.from) continue;
+        if (const auto tablet = one.by_last_token.lower_bound(token); tablet != one.by_last_token.end())
+            return &tablet->second;
     }
+    return nullptr;
+}
+
+Task<std::vector<cql::Uuid>> TabletFinder::hosts_of(Session* session, cql::Uuid table, cql::Token token) {
+    // A sample asks for a thousand tokens at once, and the first answers cover most of them.
+    constexpr std::size_t kReadsOfTable = 4;
+    if (const auto* known = find(table, token)) co_return *known;
+    auto& reads = reads_.try_emplace(table, kReadsOfTable).first->second;
+    co_await reads.take(1);
+    std::vector<cql::Uuid> hosts;
+    if (const auto* known = find(table, token)) {
+        hosts = *known;
+    } else {
+        hosts = co_await read_window(session, table, token);
+    }
+    reads.give(1);
+    if (reads.used() == 0) reads_.erase(table);
+    co_return hosts;
+}
+
+Task<std::vector<cql::Uuid>> TabletFinder::read_window(Session* session, cql::Uuid table, cql::Token token) {
+    constexpr Nanos kTimeout = Seconds(1);
+    const auto now = Shard::here().clock().now();
     std::vector<cql::Cell> values;
     values.emplace_back(copy_of(table.view()));
     values.emplace_back(cql::encode_bigint(token.value()));

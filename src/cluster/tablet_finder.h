@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "cluster/session.h"
+#include "runtime/permits.h"
 
 namespace penumbra::cluster {
 
@@ -21,7 +22,13 @@ class TabletFinder {
         SteadyTime read_at;
         std::map<cql::Token, std::vector<cql::Uuid>> by_last_token;
     };
+    /// Null if no recent read has covered the token.
+    const std::vector<cql::Uuid>* find(const cql::Uuid& table, cql::Token token);
+    /// Returns the hosts of its first tablet.
+    Task<std::vector<cql::Uuid>> read_window(Session* session, cql::Uuid table, cql::Token token);
+
     std::vector<Window> windows_;
+    std::map<cql::Uuid, Permits> reads_;  ///< by table, while it has any
 };
 
 }  // namespace penumbra::cluster
