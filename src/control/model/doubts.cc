@@ -17,7 +17,8 @@ void Doubts::add(Doubt doubt) {
         list_.insert(place, std::move(doubt));
         return;
     }
-    place->rows = (place->rows | doubt.rows).widened(kMaxRanges);
+    // A union copies every table, and a sample may report each of them for each migration.
+    if (!(doubt.rows - place->rows).empty()) place->rows = (place->rows | doubt.rows).widened(kMaxRanges);
     if (doubt.since >= place->since) place->why = std::move(doubt.why);
     place->since = std::min(place->since, doubt.since);
 }

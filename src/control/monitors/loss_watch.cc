@@ -145,9 +145,13 @@ void LossWatch::note(const sync::Finding& finding) {
         const bool is_repeated = is_whole_table && finding.replicas_lack_rows &&
                                  !healed_.emplace(id, finding.table).second && proven_at &&
                                  *proven_at < finding.read_at && finding.read_at < *proven_at + kAfterVerify;
+        // The first of the keyspace's findings puts the tables of the others in doubt.
+        const bool is_known = std::ranges::any_of(migration->sync.doubts, [&rows](const Doubt& one) {
+            return one.is_of_replicas && !one.precedes_verify && (rows - one.rows).empty();
+        });
         doubt_replicas(id, why, rows,
                        is_repeated || (finding.replicas_lack_rows && !repairs_on_read(shadow, finding.table)));
-        if (is_unstreamed && !is_repeated) doubt_keyspaces(*book_.find(id), {finding.table.first}, why);
+        if (is_unstreamed && !is_repeated && !is_known) doubt_keyspaces(*book_.find(id), {finding.table.first}, why);
     }
     if (std::uint64_t dropped = 0; !noted.empty() && log_limit_.pass(Shard::here().now(), dropped))
         log_.warn(why + "; Penumbra compares those rows",

@@ -230,7 +230,9 @@ class FakeCluster final : public ClusterView {
         co_return starts;
     }
     ClusterStatus status() const override {
-        return {"Test Cluster", version_, 1, down ? 0u : 1u, {}, {}, {}, replacement};
+        ClusterStatus status{"Test Cluster", version_, 1, down ? 0u : 1u, {}, {}, {}, replacement};
+        status.hosts = hosts;
+        return status;
     }
     bool is_up() const override { return !down; }
     Task<void> check(Nanos) override { co_return; }
@@ -242,6 +244,7 @@ class FakeCluster final : public ClusterView {
     Flag down;
     std::int64_t started = 1;  ///< see NodeStarts
     std::vector<std::string> replacement;
+    std::vector<std::string> hosts;
     Micros ahead{0};
     Nanos slow{0};  ///< on its way to it, as in a stall
     cql::SchemaPtr tables;
