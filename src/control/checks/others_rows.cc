@@ -1,6 +1,7 @@
 #include "control/checks/others_rows.h"
 
 #include <algorithm>
+#include <iterator>
 #include <optional>
 #include <span>
 
@@ -12,6 +13,7 @@
 #include "cql/protocol/error_message.h"
 #include "cql/types/value.h"
 #include "routing/own_tables.h"
+#include "sync/io/requester.h"
 
 namespace penumbra::control {
 
@@ -48,12 +50,34 @@ Task<Result<bool>> has_any_partition(cluster::Session* session, TableName name, 
     co_return false;
 }
 
-/// Whether a table of the keyspace has the tenant. Nothing if one is too large to tell.
+/// Tombstones or a guardrail may keep a server from listing them in one page.
+Task<Result<PartitionKeys>> first_keys(cluster::Session* session, const cql::Table* table) {
+    KeyQuestion question{table->keyspace, table->name, kListedKeys};
+    PartitionKeys keys;
+    for (const auto by = probe_deadline();;) {
+        auto page = co_await list_partition_keys(session, question, probe_deadline());
+        if (!page && question.limit >= 10 &&
+            (sync::replicas_fail(page.error()) || cql::has_code(page.error(), cql::ErrorCode::invalid))) {
+            question.limit /= 10;
+            continue;
+        }
+        CO_TRY(auto listed, std::move(page));
+        std::ranges::move(listed.keys, std::back_inserter(keys));
+        question.paging_state = std::move(listed.paging_state);
+        if (question.paging_state.empty() || std::ssize(keys) >= kListedKeys || by.passed(Shard::here().now()))
+            co_return keys;
+    }
+}
+
+/// Whether a table of the keyspace has the tenant. Nothing if one is too large to tell. It leaves out the tables that
+/// it may not read or has no time for, which can only make the tenant count as somebody else's.
 Task<Result<std::optional<bool>>> has_tenant(cluster::Session* session, routing::TenantColumns columns,
                                              std::string keyspace, std::string tenant) {
     const auto schema = session->schema();
     std::optional<bool> answer = false;
+    const auto by = probe_deadline();
     for (const auto* table : schema->tables()) {
+        if (by.passed(Shard::here().now())) break;
         const auto key = columns.of(*table);
         if (table->keyspace != keyspace || !routing::is_application_table(*schema, *table) ||
             !key.is_in_partition_key())
@@ -62,6 +86,7 @@ Task<Result<std::optional<bool>>> has_tenant(cluster::Session* session, routing:
                                    false,    key.separator, kListedKeys};
         const auto found = co_await find_row(session, question, probe_deadline());
         if (found && found.value()) co_return std::optional(true);
+        if (!found && cql::has_code(found.error(), cql::ErrorCode::unauthorized)) continue;
         if (!found && found.error().code != Errc::timeout) co_return fail(found.error());
         if (!found) answer.reset();
     }
@@ -95,14 +120,13 @@ Task<Result<std::optional<std::string>>> other_tenant_in(Sessions sessions, cons
     using Answer = std::optional<std::string>;
     const auto tenant = columns.of(*table);
     if (!tenant.is_in_partition_key() || has_had_every_tenant(*book, *table)) co_return Answer();
-    const KeyQuestion question{table->keyspace, table->name, kListedKeys};
-    const auto listed = co_await list_partition_keys(sessions[1], question, probe_deadline());
+    const auto listed = co_await first_keys(sessions[1], table);
     // Penumbra's user needs no rights on a table that does not move.
     if (!listed && cql::has_code(listed.error(), cql::ErrorCode::unauthorized)) co_return Answer();
     CO_TRY(listed);
     const auto own = own_tenants(*book, *tenant.column->type);
     std::map<Bytes, PartitionKeys> unknown;
-    for (const auto& key : listed.value().keys) {
+    for (const auto& key : listed.value()) {
         const auto value = copy_of(tenant.tenant_in(key.at(static_cast<std::size_t>(tenant.column->position))));
         if (own.contains(value) || (unknown.size() == kTenantsChecked && !unknown.contains(value))) continue;
         if (auto& keys = unknown[value]; keys.size() < kKeysOfTenant) keys.push_back(key);

@@ -1,5 +1,6 @@
 // Penumbra touches only what it brought, and a change of a table costs that table.
 
+#include <chrono>
 #include <memory>
 #include <set>
 #include <thread>
@@ -333,6 +334,23 @@ TEST(Ownership, ATableWithOtherTenantsMovesOnlyByTenant) {
         scenario.set_links(Side::target, network::open);
         std::this_thread::sleep_for(Seconds(60));
         EXPECT_EQ(stored_on(world, Side::target, "SELECT id FROM shop.ledger"), "(7)");
+    });
+}
+
+TEST(Ownership, ATruncateOfASharedTableDoesNotWaitForAllOtherTables) {
+    Scenario::play({}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        for (int table = 0; table < 30; ++table) {
+            for (const auto side : routing::kSides)
+                world.site(side).execute(fmt::format("CREATE TABLE shop.far{} (tenant_id text PRIMARY KEY)", table));
+        }
+        share_the_ledger(world);
+        scenario.begin("acme", Phase::shadow_sync);
+        world.site(Side::source).cluster().delay_reads_with("shop.far", Seconds(1));
+        const auto began = std::chrono::steady_clock::now();
+        EXPECT_EQ(answer_to(world, "TRUNCATE shop.ledger"), "");
+        EXPECT_LT(std::chrono::steady_clock::now() - began, Seconds(10));
+        EXPECT_THAT(stored_on(world, Side::target, "SELECT id FROM shop.ledger"), HasSubstr("(7)"));
     });
 }
 
