@@ -6,7 +6,6 @@
 
 #include <fmt/format.h>
 
-#include "cql/types/elements.h"
 #include "sync/io/row_stream.h"
 #include "sync/throttle/page_size.h"
 
@@ -73,14 +72,6 @@ Question from_first_to_last(const TableShape& shape, ElementTimes times, std::sp
     return question;
 }
 
-/// ScyllaDB ends each page at a megabyte by itself, and Cassandra does not.
-bool may_have_large_pages(const TableShape& shape, const Requester& from) {
-    const auto has_any_size = [](const cql::ColumnDef& column) {
-        return !column.type->is_counter() && cql::fixed_size(*column.type) == 0;
-    };
-    return std::ranges::any_of(shape.columns(), has_any_size) && !from.session().is_scylla();
-}
-
 /// `into`: the run's places in the answer.
 Task<Status> read_run(ShapePtr shape, Requester* from, ElementTimes times, std::span<const RowKey> run,
                       std::optional<cql::Consistency> level, std::span<std::optional<RowImage>> into,
@@ -88,7 +79,7 @@ Task<Status> read_run(ShapePtr shape, Requester* from, ElementTimes times, std::
     const auto question = from_first_to_last(*shape, times, run);
     auto left = static_cast<std::int32_t>(std::min(run.size() * kMostBetween, kMostRows));
     const auto name = shape->cql_name();
-    auto rows = may_have_large_pages(*shape, *from) ? std::max(kFirstRows, from->page_rows(name)) : left;
+    auto rows = may_have_large_pages(from->session(), *shape) ? std::max(kFirstRows, from->page_rows(name)) : left;
     PageSize size(left, rows);
 
     TableShape::Decoder decoder(shape, times, TableShape::Decoder::Rows::all);

@@ -43,6 +43,13 @@ bool can_filter(const GuardedSession& session, const TableShape& shape) {
     return table != nullptr && table->indexes.empty();
 }
 
+bool may_have_large_pages(const GuardedSession& session, const TableShape& shape) {
+    const auto has_any_size = [](const cql::ColumnDef& column) {
+        return !column.type->is_counter() && cql::fixed_size(*column.type) == 0;
+    };
+    return std::ranges::any_of(shape.columns(), has_any_size) && !session.is_scylla();
+}
+
 std::string_view scan_suffix(const GuardedSession& session) {
     return session.is_scylla() ? " BYPASS CACHE" : "";
 }
@@ -79,11 +86,8 @@ RowStream::Piece RowStream::piece(const Piece* parent, TokenRange tokens, Bytes 
 /// A ScyllaDB ends each page at a megabyte by itself. On Cassandra, PER PARTITION LIMIT is no way out: with it the
 /// coordinator asks each replica again for the end of each partition (ShortReadRowsProtection).
 bool RowStream::may_meet_large_rows(const Piece& piece) const {
-    const auto has_any_size = [](const cql::ColumnDef& column) {
-        return !column.type->is_counter() && cql::fixed_size(*column.type) == 0;
-    };
     return piece.partition.empty() && piece.slice.is_whole() && !shape_->clustering().empty() &&
-           std::ranges::any_of(shape_->columns(), has_any_size) && !from_->session().is_scylla();
+           may_have_large_pages(from_->session(), *shape_);
 }
 
 RowStream RowStream::over_range(ShapePtr shape, Requester& from, ElementTimes times, const TokenRange& range,

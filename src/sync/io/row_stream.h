@@ -118,6 +118,9 @@ Task<Result<std::optional<RowImage>>> read_row(ShapePtr shape, Requester* from, 
 /// Whether this cluster can drop the other tenants' partitions from a range read.
 bool can_filter(const GuardedSession& session, const TableShape& shape);
 
+/// ScyllaDB ends each page at a megabyte by itself, and Cassandra does not.
+bool may_have_large_pages(const GuardedSession& session, const TableShape& shape);
+
 /// A scan must not wash a ScyllaDB node's cache; Cassandra knows no such words.
 std::string_view scan_suffix(const GuardedSession& session);
 
