@@ -120,6 +120,15 @@ Task<std::optional<Bytes>> refusal_by(ShardServices* shard, ClientPtr client, ro
                                       login->user, lacking, cluster));
 }
 
+Task<cluster::LoginPtr> permitted_login(ShardServices* shard, ClientPtr client, routing::Side side,
+                                        const cql::Statement* statement, schema::SchemaObject subject) {
+    auto login = client->identity().login(side, Role::primary);
+    if (!login) co_return nullptr;
+    const auto rights = co_await rights_on(shard, side, login);
+    if (!rights || !lacking_permission(rights.value(), *statement, subject).empty()) co_return nullptr;
+    co_return login;
+}
+
 Task<bool> checks_no_permissions(ShardServices* shard, ClientPtr client, routing::Side side) {
     if (!client->identity().has_login()) co_return false;
     const auto login = client->identity().login(side, Role::primary);

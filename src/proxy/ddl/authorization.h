@@ -29,6 +29,10 @@ bool changes_foreign_object(const cql::Statement& statement, std::string_view ke
 Task<std::optional<Bytes>> refusal_by(ShardServices* shard, ClientPtr client, routing::Side side,
                                       const cql::Statement* statement, schema::SchemaObject subject);
 
+/// The client's login on `side` if that cluster lists the permission for it. Otherwise null.
+Task<cluster::LoginPtr> permitted_login(ShardServices* shard, ClientPtr client, routing::Side side,
+                                        const cql::Statement* statement, schema::SchemaObject subject);
+
 /// Whether `side` would accept every statement of a client that has logged in.
 Task<bool> checks_no_permissions(ShardServices* shard, ClientPtr client, routing::Side side);
 

@@ -64,6 +64,11 @@ bool is_schema_change(const Result<Bytes>& reply) {
     return kind && kind.value() == cql::ResultKind::schema_change;
 }
 
+bool creates_table(const cql::Statement& statement) {
+    return statement.schema && statement.schema->verb == cql::SchemaStatement::Verb::create &&
+           statement.schema->object == cql::SchemaStatement::Object::table;
+}
+
 /// One client's schema change on its way. Lives in the coroutine that serves it.
 struct Work {
     ShardServices* shard;
@@ -80,6 +85,8 @@ struct Work {
     schema::SchemaObject subject = {};
     /// Why it is not known whether the target may get the change. SchemaKeeper asks again.
     std::string why_deferred = {};
+    /// The primary has created a table, and has given the client's user all permissions on it.
+    bool has_created_table = false;
 
     /// By the newest router.
     void choose_primary() {
@@ -146,11 +153,13 @@ struct Work {
     static Task<std::optional<Bytes>> refusal_there(const Work* work);
     /// The error for a change that would remove other people's rows on the target.
     static Task<std::optional<Bytes>> spare_others_rows(Work* work);
-    /// Runs the statement on the other cluster, as Penumbra's own user.
-    Task<schema::MadeThere> repeat(sync::Acceptance /*by_primary*/, std::string text, Nanos timeout) const {
-        return schema::make_there(&shard->session(there()), context().ddl[static_cast<std::size_t>(there())],
-                                  std::move(text), keyspace, timeout);
+    /// Runs the statement on the other cluster. It runs as Penumbra's own user, unless a session is given.
+    Task<schema::MadeThere> repeat(sync::Acceptance /*by_primary*/, std::string text, Nanos timeout,
+                                   cluster::Session* session = nullptr) const {
+        return schema::make_there(session != nullptr ? session : &shard->session(there()),
+                                  context().ddl[static_cast<std::size_t>(there())], std::move(text), keyspace, timeout);
     }
+    static Task<schema::MadeThere> repeat_for_client(const Work* work, sync::Acceptance accepted, std::string text);
     static Task<schema::MadeThere> make(const Work* work, sync::Acceptance accepted, schema::OwedSchemaChange change);
     static Task<std::optional<Bytes>> follow(const Work* work, sync::Acceptance accepted,
                                              schema::OwedSchemaChange change);
@@ -256,6 +265,22 @@ void Work::report(schema::SchemaChangeRecord record, std::uint64_t id) const {
     context().schema_changes->add(std::move(record));
 }
 
+/// A server gives the creator of a table all permissions on it. So the client's user creates it on both clusters, if it
+/// may.
+Task<schema::MadeThere> Work::repeat_for_client(const Work* work, sync::Acceptance accepted, std::string text) {
+    const auto timeout = work->shard->options().schema_timeout;
+    cluster::LoginPtr creator;
+    if (work->has_created_table)
+        creator = co_await permitted_login(work->shard, work->client, work->there(), &*work->statement, work->subject);
+    if (creator) {
+        const auto session = work->cluster(work->there()).session(creator);
+        auto made = co_await work->repeat(accepted, text, timeout, session.get());
+        if (made.is_made() || made.not_taken) co_return made;
+    }
+    auto made = co_await work->repeat(accepted, std::move(text), timeout);
+    co_return made;
+}
+
 Task<schema::MadeThere> Work::make(const Work* work, sync::Acceptance accepted, schema::OwedSchemaChange change) {
     schema::MadeThere made;
     made.record.statement = change.statement;
@@ -267,7 +292,7 @@ Task<schema::MadeThere> Work::make(const Work* work, sync::Acceptance accepted, 
     } else if (!work->why_deferred.empty()) {
         made.record.error = work->why_deferred;
     } else {
-        made = co_await work->repeat(accepted, change.statement, work->shard->options().schema_timeout);
+        made = co_await repeat_for_client(work, accepted, change.statement);
     }
     if (made.not_taken) made.record.outcome = Outcome::owed;
     work->report(made.record, change.id);
@@ -411,6 +436,7 @@ Task<void> change_schema(ShardServices* shard, ClientPtr client, std::int16_t st
     if (is_stored) change = co_await owed.begin(std::move(change));
     if (!in_passing) reply = co_await work.ask();
     if (const auto accepted = sync::Acceptance::of(*reply)) {
+        work.has_created_table = creates_table(*work.statement) && is_schema_change(*reply);
         if (work.wanted_there && !is_stored) change = co_await owed.begin(std::move(change));
         // What was asked in passing may have been undone before its turn came.
         if (in_passing) co_await Work::see_schemas(&work);

@@ -108,6 +108,29 @@ TEST(Rights, EachPrimaryOfATableDecidesAboutItsSchemaAndItsTruncation) {
     });
 }
 
+TEST(Rights, TheCreatorOfATableHasItsRightsOnBothClusters) {
+    play_with_roles({}, Phase::shadow_sync, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        const auto may_write_on_target = [&world](const std::string& table) {
+            Client direct(world.site(Side::target).responsive_nodes(), world.application.login_of(kReader));
+            return direct.execute({"DELETE FROM shop." + table + " WHERE code = 'spring'"}).has_value();
+        };
+        world.site(Side::source).execute("GRANT CREATE ON KEYSPACE shop TO " + kReader);
+        EXPECT_EQ(outcome_for(world, kReader, "CREATE TABLE shop.vouchers (code text PRIMARY KEY)"), "ok");
+        EXPECT_TRUE(world.site(Side::target).cluster().catalog().table("shop", "vouchers"));
+
+        world.site(Side::target).execute("GRANT CREATE ON KEYSPACE shop TO " + kReader);
+        EXPECT_EQ(outcome_for(world, kReader, "CREATE TABLE shop.coupons (code text PRIMARY KEY)"), "ok");
+        EXPECT_TRUE(may_write_on_target("coupons"));
+
+        // The source has this table from another creator, so it gives the user nothing.
+        world.site(Side::source).execute("CREATE TABLE shop.prizes (code text PRIMARY KEY)");
+        EXPECT_EQ(outcome_for(world, kReader, "CREATE TABLE IF NOT EXISTS shop.prizes (code text PRIMARY KEY)"), "ok");
+        EXPECT_TRUE(world.site(Side::target).cluster().catalog().table("shop", "prizes"));
+        EXPECT_FALSE(may_write_on_target("prizes"));
+    });
+}
+
 TEST(Rights, ARightOnTheSourceDropsNothingThatOnlyTheTargetHas) {
     play_with_roles({}, Phase::shadow_sync, [](Scenario& scenario) {
         auto& world = scenario.world();
