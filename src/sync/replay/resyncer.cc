@@ -317,6 +317,11 @@ Task<StepOutcome> Resyncer::judge(const Target* target, const Result<Report>* re
     if (report.repaired >= report.differences) co_return StepOutcome{};
     if (findings.awaits_primary || findings.expires_now)
         co_return StepOutcome{OutcomeKind::not_yet, {}, 2 * context_.options.retry.first_pause};
+    // The shadow may have a tombstone from a clock that is ahead. No repair wins until that time has passed.
+    const auto now = Shard::here().clock().wall_micros();
+    const Micros ahead(target->step.item().entry.appended_at + context_.evidence.floors->lead(now) - now);
+    if (ahead > Micros(0) && !INJECT("sync.reject_below_fast_clock"))
+        co_return StepOutcome{OutcomeKind::not_yet, {}, std::min<Nanos>(ahead, Seconds(1))};
     // The row was written again meanwhile, or has a timestamp that no write can lower.
     co_return outcome_of(Error(Errc::conflict, "differences remain after the repair"));
 }

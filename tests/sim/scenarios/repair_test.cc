@@ -211,6 +211,30 @@ TEST(Repair, UndoRestoresNoCellOfAFastClockThatATruncateRemoved) {
     });
 }
 
+TEST(Repair, AResyncOutwaitsTheTombstoneOfAFastClock) {
+    Scenario::play({}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        scenario.begin("acme", Phase::shadow_sync);
+        auto& partition = scenario.partition("acme");
+        const auto soon = Clock::system().wall_micros() + Micros(Seconds(45)).count();
+        acknowledge(
+            world, partition,
+            {fmt::format("UPDATE shop.orders USING TIMESTAMP {} SET n = 1 WHERE tenant_id = ? AND id = 0", soon)});
+        // The resync of the TRUNCATE deletes the row on the shadow at that time. The primary has no such tombstone.
+        scenario.set_links(Side::target, network::cut);
+        ASSERT_TRUE(world.session.change_schema(partition.table(), "TRUNCATE shop.orders"));
+        scenario.set_links(Side::target, network::open);
+        await_replay(scenario);
+        ASSERT_LT(Clock::system().wall_micros() + Micros(Seconds(20)).count(), soon);
+
+        acknowledge(world, partition, {"UPDATE shop.orders SET item = 'new' WHERE tenant_id = ? AND id = 0"});
+        await_replay(scenario);
+        EXPECT_EQ(scenario.migration("acme").rejected, 0);
+        succeed(world, {"run", "acme", "--until", "target_primary"});
+        scenario.expect_nothing_lost("acme");
+    });
+}
+
 TEST(Repair, ARetryOutlivesACrash) {
     Scenario::play({}, [](Scenario& scenario) {
         auto& deployment = scenario.deployment();
