@@ -12,6 +12,7 @@ inserted with a TTL and expires as a whole.
 from __future__ import annotations
 
 import argparse
+import copy
 import json
 import random
 import signal
@@ -93,7 +94,9 @@ class Counts:
                 "longest_wait": {"at_s": round(at, 3), "operation": operation},
                 **marks,
                 "seconds": round(time.time() - self._begin, 3),
-                "tenants": self._by_tenant, "operations": self._by_operation, "error_texts": self._texts,
+                # Copies, because the writers change these while the caller encodes the report.
+                "tenants": copy.deepcopy(self._by_tenant), "operations": copy.deepcopy(self._by_operation),
+                "error_texts": list(self._texts),
             }
 
 
