@@ -116,7 +116,9 @@ TEST(LateExpiry, ManyTimeoutsWithATtlDelayNoSwitch) {
         for (auto& write : writes) ASSERT_TRUE(write.get());
         std::this_thread::sleep_for(Seconds(2));
         scenario.world().site(Side::target).cluster().time_out_writes_with("", std::nullopt);
-        EXPECT_EQ(scenario.metric("penumbra_capacity_exceeded_total{capacity=\"follow_ups\"}").value_or(0), 0);
+        // TTLs get a quarter of the follow-ups, and the metric counts the other writes.
+        EXPECT_EQ(scenario.metric("penumbra_capacity_exceeded_total{capacity=\"follow_ups\"}"),
+                  writes.size() - values.follow_ups / 4);
         scenario.change_primary("acme");
     });
 }
