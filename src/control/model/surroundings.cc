@@ -1,5 +1,6 @@
 #include "control/model/surroundings.h"
 
+#include <algorithm>
 #include <limits>
 #include <optional>
 
@@ -132,6 +133,22 @@ WallMicros begin_guesses(const Migration& migration, const sync::Evidence& evide
     return unknown_timestamp(migration, is_first ? sync::TimestampFloors::kMostSkew : 0);
 }
 
+/// Whether the shadow may have lost any row of a table whose key-only rows expire. The absence of such a row then shows
+/// no expiry. A loss of only the last writes does not count, because the copied rows are older.
+bool may_have_lost_originals(const Migration& migration, const sync::Observations& observations) {
+    const auto every_row = sync::Extent::all();
+    const auto is_lost = [&](const sync::Extent::TableName& table) {
+        return std::ranges::any_of(migration.sync.doubts, [&](const Doubt& one) {
+            return one.cause == Doubt::Cause::shadow_lost && !one.is_sample &&
+                   one.rows.tokens_of(table) == every_row.tokens_of(table);
+        });
+    };
+    return !INJECT("control.expire_lost_rows") && std::ranges::any_of(observations.all(), [&](const auto& seen) {
+        return seen.first.kind == sync::Observation::Kind::marker_ttl &&
+               is_lost({seen.first.keyspace, seen.first.table});
+    });
+}
+
 }  // namespace
 
 MakeMover sync_movers(std::vector<MoverShard> shards, sync::LiveTraffic& traffic, sync::RangeLock& range_lock,
@@ -210,10 +227,12 @@ MakeMover sync_movers(std::vector<MoverShard> shards, sync::LiveTraffic& traffic
                 const bool has_only_copy = sync.has_only_copy || sync.is_primary_suspect();
                 using enum sync::WorkOptions::Expiry;
                 verify.work.expiry = has_only_copy ? on_primary : anywhere;
-                if (!sync.is_unconfirmed) {
-                    verify.work.copied_side = verify.work.evidence.observations->copied_side(
-                        order.migration.id, order.migration.shadow_since.value_or(0));
-                }
+                const auto& observations = *verify.work.evidence.observations;
+                const auto copied =
+                    observations.copied_side(order.migration.id, order.migration.shadow_since.value_or(0));
+                if (!sync.is_unconfirmed &&
+                    (copied != primary || !may_have_lost_originals(order.migration, observations)))
+                    verify.work.copied_side = copied;
                 // The target may have rows from an earlier attempt. The source had no rows of its own at the switch.
                 verify.work.newer_since = forward && !has_only_copy ? order.migration.shadow_since.value_or(0)
                                                                     : std::numeric_limits<std::int64_t>::min();
