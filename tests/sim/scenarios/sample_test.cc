@@ -237,6 +237,22 @@ TEST(Sample, ReplicasThatNoReadRepairsWaitForNodetool) {
     });
 }
 
+TEST(Sample, TheSampleBeforeASwitchAsksEachReplica) {
+    for (std::size_t stale = 0; stale < 3; ++stale) {
+        Scenario::play({"replicas"}, [stale](Scenario& scenario) {
+            Stock stock(scenario, 0, " AND read_repair = 'NONE'");
+            stock.prove();
+            stock.target().cluster().set_hint_delay(std::nullopt);
+            stock.target().cluster().miss_writes(stale, Seconds(1));
+            Client client(scenario.deployment().contact_points());
+            ASSERT_TRUE(client.execute({"INSERT INTO shop.stock (tenant_id, bucket, id, n) VALUES ('acme', 0, 0, 1)"}));
+            std::this_thread::sleep_for(Seconds(2));
+            ASSERT_EQ(stock.rows_at_one(), 0U);
+            EXPECT_FALSE(stock.switches()) << "node " << stale;
+        });
+    }
+}
+
 TEST(Sample, AReplicaThatWaitsForItsHintsKeepsTheProof) {
     Scenario::play({"replicas"}, [](Scenario& scenario) {
         scenario.begin("acme", Phase::shadow_sync);
