@@ -15,6 +15,9 @@ namespace penumbra::cluster::testing {
 /// one thread and in the order that the test says.
 class Loop {
   public:
+    /// Ends a wait that hangs. It is no measure of speed: a sanitized test may share a slow core with others.
+    static constexpr Nanos kHangLimit = std::chrono::seconds(90);
+
     Shard& shard() { return shard_; }
 
     /// Runs `what` on the shard.
@@ -33,7 +36,7 @@ class Loop {
         }
     }
     /// Lets the shard work until `condition`; a test that waits for what never comes fails.
-    bool until(std::function<bool()> condition, Nanos at_most = std::chrono::seconds(10)) {
+    bool until(std::function<bool()> condition, Nanos at_most = kHangLimit) {
         const auto by = Deadline::in(Clock::system(), at_most);
         bool met = false;
         shard_.run([&] {
@@ -51,7 +54,7 @@ class Loop {
         std::optional<T> result;
         Gate gate;
         on([&] { gate.spawn(keep(make(), &result)); });
-        until([&] { return result.has_value() && gate.holders() == 0; }, std::chrono::seconds(30));
+        until([&] { return result.has_value() && gate.holders() == 0; });
         return std::move(*result);
     }
     void run_void(std::function<Task<void>()> make) {

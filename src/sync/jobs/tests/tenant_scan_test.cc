@@ -51,7 +51,7 @@ class TenantScanTest : public ::testing::Test {
         return finish(run);
     }
     Report finish(Run& run) {
-        loop.until([&] { return run.result.has_value(); }, Seconds(60));
+        loop.until([&] { return run.result.has_value(); });
         EXPECT_TRUE(*run.result) << run.result->error().what;
         return *run.result ? run.result->value() : Report();
     }
@@ -148,7 +148,7 @@ TEST_F(TenantScanTest, AStoppedCopyResumesFromAFewRanges) {
     auto scan = options();
     scan.checkpoint = std::make_shared<Checkpoint>();
     auto& first = start_copy(tenants(0, 10), scan);
-    loop.until([&] { return target.rows.size() >= 1200; }, Seconds(60));
+    loop.until([&] { return target.rows.size() >= 1200; });
     stop(first);
     EXPECT_LE(scan.checkpoint->of({"ks", "t"}).done.ranges().size(), 16U);
     EXPECT_LT(finish(start_copy(tenants(0, 10), scan)).rows, 1200U);
