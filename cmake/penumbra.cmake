@@ -207,7 +207,7 @@ function(penumbra_module path)
       add_test(NAME ${name} COMMAND ${name}_test)
       set(timeout 300)
       if(CMAKE_CROSSCOMPILING_EMULATOR OR PENUMBRA_SANITIZE)
-        set(timeout 900)  # An emulated or sanitized module can run for five minutes on a busy machine.
+        set(timeout 1800)  # An emulated or sanitized module can run for a quarter of an hour on a slow, busy machine.
       endif()
       set_tests_properties(${name} PROPERTIES TIMEOUT ${timeout}
         ENVIRONMENT "PENUMBRA_SOURCE_DIR=${CMAKE_SOURCE_DIR}")

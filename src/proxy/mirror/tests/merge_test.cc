@@ -267,7 +267,8 @@ TEST_F(MergeTest, AsyncAnswersByTheJournalWhileTheShadowIsSilent) {
     EXPECT_EQ(world.journal->owed_of(1, kAcme.value()).entries, 0U);
 }
 
-TEST_F(MergeTest, ManyThatAreLateAtOnceAreAllOwed) {
+TEST(LateWrites, ManyThatAreLateAtOnceAreAllOwed) {
+    World world(4s, 60ms);              // The primary has to answer all of them, also under a sanitizer.
     constexpr std::size_t kMany = 500;  // more than are swept in a turn
     for (const auto phase : {Phase::shadow_async, Phase::shadow_sync}) {
         world.set_phase(phase);

@@ -160,7 +160,7 @@ TEST(Volatiles, AreNotAddedWhereTheCountOfValuesHasNoRoom) {
 // ---- through the proxy
 
 TEST(VolatilesInAWorld, AsManyValuesAsThereCanBeLeaveNoRoomForOurs) {
-    World world(2s, 60ms, {}, {}, [](World&, ProxyContext& context) { context.options.max_frame_bytes = 1 << 20; });
+    World world(20s, 60ms, {}, {}, [](World&, ProxyContext& context) { context.options.max_frame_bytes = 1 << 20; });
     world.set_phase(Phase::shadow_sync);
     auto client = world.client();
     const auto text = marked("UPDATE app.rows SET v = toJson(now()) WHERE tenant = 'acme' AND id", 0xFFFF);

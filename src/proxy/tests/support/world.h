@@ -78,7 +78,8 @@ class World {
             cluster_options.pool.cluster = routing::to_string(side);
             cluster_options.pool.credentials = {"service", "secret"};
             cluster_options.pool.reconnect_after = std::chrono::milliseconds(5);
-            cluster_options.pool.connect_timeout = std::chrono::milliseconds(200);
+            // A handshake shares the thread with the test's requests, so it may take as long as they do.
+            cluster_options.pool.connect_timeout = std::max<Nanos>(request_timeout / 2, std::chrono::milliseconds(200));
             cluster_options.contact_points = {{"127.0.0.1", server(side).port()}};
             cluster_options.request_timeout = request_timeout;
             auto& cluster = clusters_[static_cast<std::size_t>(side)];
