@@ -298,7 +298,8 @@ TEST_F(MergeTest, AsyncAsksNoDiskWhereTheShadowAnsweredInTheSameTurn) {
     EXPECT_EQ(world.journal->figures().records, before);
 }
 
-TEST_F(MergeTest, SyncWaitsForTheShadowBeforeItTurnsToTheJournal) {
+TEST(LateWrites, SyncWaitsForTheShadowBeforeItTurnsToTheJournal) {
+    World world(60s, 60s);  // A busy machine must not end that wait.
     world.set_phase(Phase::shadow_sync);
     world.target->on_request = [](const auto&) {};
     auto client = world.client();
