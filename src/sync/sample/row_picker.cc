@@ -15,6 +15,8 @@ namespace {
 
 /// In points. An empty table is read too.
 constexpr std::size_t kListingCost = 1;
+/// Cassandra holds the first row of each listed partition in memory, with its values, until it has the whole response.
+constexpr std::size_t kKeysPerRequest = 16;
 
 /// The ring, cut at evenly spaced tokens. The first is at `offset` times their distance.
 std::vector<TokenRange> spread(std::size_t points, double offset) {
@@ -88,11 +90,17 @@ std::optional<RowPicker::Partitions> RowPicker::named_partitions() {
 
 Task<Result<std::vector<PartitionKey>>> RowPicker::list(routing::Side side, TokenRange range, std::size_t limit,
                                                         TableMemory* memory) {
-    auto text = shape_->select_keys(range, fmt::format(" LIMIT {}{}", limit, scan_suffix(clusters_.of(side))));
-    auto values = shape_->range_values(range);
-    AWAIT_VALUE(const auto rows, reader_.seek(side, Seek::keys, std::move(text), std::move(values)));
     KeyPage page{range, {}};
-    CO_TRY(append_keys(*shape_, rows, page));
+    while (page.keys.size() < limit && page.range.start < page.range.end) {
+        const auto listed = page.keys.size();
+        const auto asked = std::min(limit - listed, kKeysPerRequest);
+        auto text = shape_->select_keys(page.range, fmt::format(" LIMIT {}{}", asked, scan_suffix(clusters_.of(side))));
+        auto values = shape_->range_values(page.range);
+        AWAIT_VALUE(const auto rows, reader_.seek(side, Seek::keys, std::move(text), std::move(values)));
+        CO_TRY(append_keys(*shape_, rows, page));
+        if (page.keys.size() < listed + asked) break;
+        page.range.start = page.keys.back().token;
+    }
     if (memory != nullptr) {
         constexpr double kDecay = 0.99;
         if (page.keys.size() >= limit) range.end = page.keys.back().token;
@@ -121,7 +129,7 @@ Task<Status> RowPicker::list_ring(routing::Side side, std::vector<TokenRange> ra
     const auto points = ranges.size();
     if (is_thinned || memory->listed[at] <= points) memory->listed[at] = is_thinned ? 0 : SIZE_MAX;
     if (pass_.lost_token) ranges.insert(ranges.begin(), {TokenRange::of(*pass_.lost_token).start, cql::kMaxToken});
-    // One read lists a small table. It fails if any range is unavailable, and the others are then read singly.
+    // One listing covers a small table. It fails if any range is unavailable, and the others are then read singly.
     if (min_partitions <= points) {
         const TokenRange ring;
         const auto keys = co_await list(side, ring, points + 1, memory);

@@ -73,7 +73,10 @@ void Sampler::warn(std::string_view what, const Error& error) {
 Sampler::PassPtr Sampler::new_pass(WatchedScopes scopes, SampleSize size, bool is_paced) const {
     // Each read that waits for a distant cluster adds at most 10,000 reads a second.
     const auto on_the_way = static_cast<std::size_t>(std::min<Nanos>(context_.round_trip(), Millis(100)) / Micros(100));
-    auto pass = std::make_shared<SamplePass>(is_paced ? 32 : 256 + on_the_way, is_paced);
+    // The server loads the values of each row that a sample reads, and no response shows their size. A regular sample
+    // therefore has only as many reads in flight as its distance requires.
+    const auto paced = std::min<std::size_t>(6 + on_the_way / 10, 32);
+    auto pass = std::make_shared<SamplePass>(is_paced ? paced : 256 + on_the_way, is_paced);
     pass->scopes = std::move(scopes);
     pass->router = context_.router();
     pass->began_at = Shard::here().clock().wall_micros();
