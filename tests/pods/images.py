@@ -13,9 +13,14 @@ from pathlib import Path
 from penumbra_tools.common import cache_dir
 
 ROOT = Path(__file__).resolve().parents[2]
-PAUSE, BASE = "localhost/pause:1", "localhost/debian:12"
+PAUSE = "localhost/pause:1"
+BUILD_BASE, BASE = "docker.io/library/debian:12", "docker.io/library/debian:12-slim"
+AUTHORITIES = Path("/usr/local/share/ca-certificates")
 REPOSITORY = "localhost/penumbra"
 TAG, RELEASED_TAG = "0.1.0", "released"
+# The files that decide how the packaged program behaves. A change of a test or of the manual builds no new image.
+PACKAGE_INPUTS = ("src", "web", "cmake", "deploy/package", "CMakeLists.txt", "CMakePresets.json", "tools/build", "tools/setup",
+                  "tools/packages.txt", ":!src/**/tests/**")
 
 
 def _run(*command: str | Path) -> str:
@@ -30,23 +35,24 @@ def _buildah(work: Path, *arguments: str | Path) -> str:
                 "--root", work / "storage", "--runroot", work / "run", *arguments)
 
 
-def _build(work: Path, dockerfile: str, name: str, archive: Path) -> None:
-    (work / "context" / "Dockerfile").write_text(dockerfile)
-    _buildah(work, "bud", "--isolation", "chroot", "--pull-never", "--format", "docker", "--tag", name,
-             work / "context")
+def _build(work: Path, context: Path, name: str, archive: Path, *options: str) -> None:
+    _buildah(work, "bud", "--isolation", "chroot", "--pull-never", "--format", "docker", "--tag", name, *options, context)
     _buildah(work, "push", name, f"docker-archive:{work / 'image.tar'}:{name}")
     (work / "image.tar").rename(archive)
 
 
-def _base(work: Path, cache: Path) -> None:
-    """A minimal Debian 12 stands in for the Dockerfile's base image, since no registry is at hand."""
+def _bases(work: Path, cache: Path) -> None:
+    """A minimal Debian 12 stands in for the Dockerfile's base images, so that the suite requires no registry."""
     system = cache / "bookworm.tar"
     if not system.exists():
         _run("mmdebstrap", "--variant=minbase", "bookworm", work / "bookworm.tar")
         (work / "bookworm.tar").rename(system)
     container = _buildah(work, "from", "scratch")
     _buildah(work, "add", container, system, "/")
-    _buildah(work, "commit", "--rm", container, BASE)
+    _buildah(work, "commit", container, BASE)
+    if AUTHORITIES.is_dir():  # The build stage reaches npm as this machine does.
+        _buildah(work, "copy", container, AUTHORITIES, AUTHORITIES)
+    _buildah(work, "commit", "--rm", container, BUILD_BASE)
 
 
 def _package_of(program: Path, tree: Path, package: Path) -> None:
@@ -66,39 +72,59 @@ def _package_of(program: Path, tree: Path, package: Path) -> None:
     _run("dpkg-deb", "--build", "-Znone", tree, package)
 
 
-def _penumbra(work: Path, cache: Path, content: Path, tag: str) -> Path:
-    """The Dockerfile's last stage, with a package or a program."""
-    stage = "FROM " + (ROOT / "Dockerfile").read_text().rpartition("\nFROM ")[2]
-    archive = cache / f"{tag}-{hashlib.sha256(stage.encode() + content.read_bytes()).hexdigest()[:16]}.tar"
-    if archive.exists():
-        return archive
+def _archive(cache: Path, tag: str, inputs: list[Path]) -> Path:
+    """Names the archive by its inputs, and deletes those of other inputs."""
+    digest = hashlib.sha256()
+    for path in [ROOT / "Dockerfile", *inputs]:
+        digest.update(path.name.encode() + b"\0" + path.read_bytes())
+    archive = cache / f"{tag}-{digest.hexdigest()[:16]}.tar"
     for older in cache.glob(f"{tag}-*.tar"):
-        older.unlink()
-    package = work / "context" / "penumbra_0.1.0.deb"
-    if content.suffix == ".deb":
-        shutil.copy(content, package)
-    else:
-        _package_of(content, work / tag, package)
-    _base(work, cache)
-    steps = stage.removeprefix("FROM debian:12-slim\n")
-    assert steps != stage, "the Dockerfile has another base image than Debian 12"
-    dockerfile = f"FROM scratch AS build\nCOPY {package.name} /src/build/ship/\nFROM {BASE}\n{steps}"
-    _build(work, dockerfile, f"{REPOSITORY}:{tag}", archive)
+        if older != archive:
+            older.unlink()
+    return archive
+
+
+def _image_of_sources(work: Path, cache: Path) -> Path:
+    """The whole Dockerfile. Its build stage keeps a compiler cache, so only the first build takes long."""
+    names = _run("git", "-C", ROOT, "ls-files", "-z", "--cached", "--others", "--exclude-standard", "--", *PACKAGE_INPUTS)
+    archive = _archive(cache, TAG, [ROOT / name for name in sorted(names.split("\0")) if (ROOT / name).is_file()])
+    if not archive.exists():
+        _bases(work, cache)
+        (cache / "ccache").mkdir(exist_ok=True)
+        _build(work, ROOT, f"{REPOSITORY}:{TAG}", archive, f"--volume={cache / 'ccache'}:/root/.cache/ccache")
+    return archive
+
+
+def _image_of_program(work: Path, cache: Path, program: Path, tag: str) -> Path:
+    """The Dockerfile's last stage, with a package that has this program."""
+    archive = _archive(cache, tag, [program])
+    if not archive.exists():
+        _bases(work, cache)
+        context = work / "context"
+        _package_of(program, work / tag, context / "penumbra_0.1.0.deb")
+        stage = (ROOT / "Dockerfile").read_text().rpartition("\nFROM ")[2]
+        (context / "Dockerfile").write_text(
+            f"FROM scratch AS build\nCOPY penumbra_0.1.0.deb /src/build/ship/\nFROM {stage}")
+        _build(work, context, f"{REPOSITORY}:{tag}", archive)
     return archive
 
 
 def build_images() -> list[Path]:
-    """Penumbra comes from PENUMBRA_BIN, or else from `tools/build ship package`."""
-    contents = {TAG: os.environ.get("PENUMBRA_BIN") or next((ROOT / "build/ship").glob("penumbra_*.deb")),
-                RELEASED_TAG: os.environ.get("PENUMBRA_BIN_BEFORE")}
+    """Penumbra comes from PENUMBRA_BIN, or else from the sources."""
     cache = cache_dir() / "pods"
     cache.mkdir(parents=True, exist_ok=True)
     pause = cache / "pause.tar"
     with tempfile.TemporaryDirectory(dir=cache) as folder:
         work = Path(folder)
-        (work / "context").mkdir()
+        context = work / "context"
+        context.mkdir()
         if not pause.exists():
-            shutil.copy("/bin/busybox", work / "context")
-            _build(work, 'FROM scratch\nCOPY busybox /\nUSER 65535\nENTRYPOINT ["/busybox", "sleep", "1000000"]\n',
-                   PAUSE, pause)
-        return [pause, *(_penumbra(work, cache, Path(content), tag) for tag, content in contents.items() if content)]
+            shutil.copy("/bin/busybox", context)
+            (context / "Dockerfile").write_text(
+                'FROM scratch\nCOPY busybox /\nUSER 65535\nENTRYPOINT ["/busybox", "sleep", "1000000"]\n')
+            _build(work, context, PAUSE, pause)
+        present, released = os.environ.get("PENUMBRA_BIN"), os.environ.get("PENUMBRA_BIN_BEFORE")
+        images = [pause, _image_of_program(work, cache, Path(present), TAG) if present else _image_of_sources(work, cache)]
+        if released:
+            images.append(_image_of_program(work, cache, Path(released), RELEASED_TAG))
+        return images
