@@ -333,6 +333,7 @@ class Transition {
             if (std::exchange(one.is_sample, false) && !INJECT("control.ignore_lost_witness")) {
                 one.why += ", and it lacks older writes too";
                 one.rows = Extent::all();
+                one.is_of_old_rows = true;
                 one.precedes_verify = false;
             }
             const bool awaits_repair =

@@ -6,6 +6,7 @@
 
 #include "base/inject.h"
 #include "control/model/shadow_state.h"
+#include "sync/evidence/recent_writes.h"
 #include "sync/jobs/cleanup.h"
 #include "sync/jobs/copy.h"
 #include "sync/jobs/verify.h"
@@ -133,19 +134,25 @@ WallMicros begin_guesses(const Migration& migration, const sync::Evidence& evide
     return unknown_timestamp(migration, is_first ? sync::TimestampFloors::kMostSkew : 0);
 }
 
-/// Whether the shadow may have lost any row of a table whose key-only rows expire. The absence of such a row then shows
-/// no expiry. A loss of only the last writes does not count, because the copied rows are older.
-bool may_have_lost_originals(const Migration& migration, const sync::Observations& observations) {
-    const auto every_row = sync::Extent::all();
-    const auto is_lost = [&](const sync::Extent::TableName& table) {
-        return std::ranges::any_of(migration.sync.doubts, [&](const Doubt& one) {
-            return one.cause == Doubt::Cause::shadow_lost && !one.is_sample &&
-                   one.rows.tokens_of(table) == every_row.tokens_of(table);
-        });
-    };
-    return !INJECT("control.expire_lost_rows") && std::ranges::any_of(observations.all(), [&](const auto& seen) {
-        return seen.first.kind == sync::Observation::Kind::marker_ttl &&
-               is_lost({seen.first.keyspace, seen.first.table});
+/// Whether the shadow is known to have synced the rows from before the shadowing by that time. A verify and a planned
+/// switch show that it was running.
+bool has_synced_originals(const Migration& migration, WallMicros by) {
+    const auto synced_at = migration.shadow_since.value_or(0) + Micros(Seconds(sync::RecentWrites::kWindow)).count();
+    const auto is_between = [&](WallMicros time) { return synced_at <= time && time < by; };
+    const auto& record = migration.sync;
+    return (record.full_verify && is_between(record.full_verify->finished_at)) ||
+           (migration.last_switch && !record.failed_over_at && is_between(migration.last_switch->at));
+}
+
+/// Whether the shadow may have lost the originals of copied rows. Their absence then shows no expiry. Whole tables can
+/// stand for its last writes, which include the originals only at the start of the shadowing.
+bool may_have_lost_originals(const Migration& migration) {
+    const auto is_whole = [](const auto& table) { return table.second == sync::TokenSet(sync::TokenRange()); };
+    return !INJECT("control.expire_lost_rows") && std::ranges::any_of(migration.sync.doubts, [&](const Doubt& one) {
+        if (one.cause != Doubt::Cause::shadow_lost || one.is_sample) return false;
+        if (one.is_of_old_rows) return true;
+        return (one.rows.is_all() || std::ranges::any_of(one.rows.tables(), is_whole)) &&
+               (!has_synced_originals(migration, one.since) || INJECT("control.copy_expired_rows_back"));
     });
 }
 
@@ -230,8 +237,7 @@ MakeMover sync_movers(std::vector<MoverShard> shards, sync::LiveTraffic& traffic
                 const auto& observations = *verify.work.evidence.observations;
                 const auto copied =
                     observations.copied_side(order.migration.id, order.migration.shadow_since.value_or(0));
-                if (!sync.is_unconfirmed &&
-                    (copied != primary || !may_have_lost_originals(order.migration, observations)))
+                if (!sync.is_unconfirmed && (copied != primary || !may_have_lost_originals(order.migration)))
                     verify.work.copied_side = copied;
                 // The target may have rows from an earlier attempt. The source had no rows of its own at the switch.
                 verify.work.newer_since = forward && !has_only_copy ? order.migration.shadow_since.value_or(0)

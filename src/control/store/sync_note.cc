@@ -55,7 +55,8 @@ json::object encode_proof(const SyncRecord& record) {
                                       {"since", doubt.since},
                                       {"sample", doubt.is_sample},
                                       {"precedes_verify", doubt.precedes_verify},
-                                      {"replicas", doubt.is_of_replicas}});
+                                      {"replicas", doubt.is_of_replicas},
+                                      {"old_rows", doubt.is_of_old_rows}});
     json::object proof{{"doubts", std::move(doubts)},
                        {"doubts_only", record.verifies_doubts_only},
                        {"proven_at", record.proven_at.value_or(-1)},
@@ -79,7 +80,7 @@ void decode_doubts(const json::value& proof, SyncRecord& record) {
         record.doubts.add({parse_enum<Cause>(etcd::text(doubt, "cause")).value_or(Cause::unknown),
                            etcd::text(doubt, "why"), decode_extent(doubt.at("rows")), doubt.at("since").as_int64(),
                            etcd::flag(doubt, "sample"), etcd::flag(doubt, "precedes_verify"),
-                           etcd::flag(doubt, "replicas")});
+                           etcd::flag(doubt, "replicas"), etcd::flag(doubt, "old_rows")});
     record.verifies_doubts_only = etcd::flag(proof, "doubts_only");
     if (const auto* found = proof.as_object().if_contains("divergence")) {
         const auto count = [found](std::size_t at) { return found->at(at).to_number<std::uint64_t>(); };

@@ -141,6 +141,26 @@ TEST(Expiry, ARepairWithoutProofCopiesNoExpiredLockBack) {
     });
 }
 
+// The proxy has lost its list of recent writes, so the whole table is in doubt.
+TEST(Expiry, APowerLossOfTheSourcesSiteCopiesNoExpiredLockBack) {
+    Scenario::play({}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        move_locks(scenario, 3, 2);
+        show_ttl(scenario);
+        std::this_thread::sleep_for(Seconds(31));  // The source syncs the locks.
+        succeed(world, {"verify", "acme"});
+        write_lock(scenario, "UPDATE shop.locks SET owner = 2", "= 4");
+        world.disturbances.mark();
+        world.explain_differences();
+        world.site(Side::source).kill_all();
+        scenario.deployment().proxies().front().host.power_loss();
+        std::this_thread::sleep_for(kLockTtl);
+        world.site(Side::source).start();
+        scenario.deployment().start_all();
+        await_rows(scenario, 2, Seconds(60));
+    });
+}
+
 TEST(Expiry, LocksEndWhileOtherWritesAreAlwaysPending) {
     Scenario::play({}, [](Scenario& scenario) {
         const auto expiry = elapsed() + kLockTtl;
