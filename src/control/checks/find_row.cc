@@ -5,13 +5,14 @@
 
 #include <fmt/format.h>
 
+#include "control/tenants/key_pager.h"
 #include "cql/types/value.h"
 
 namespace penumbra::control {
 
 namespace {
 
-constexpr std::int32_t kPage = 1000;
+constexpr std::size_t kPage = 1000;
 
 /// What is read of each row: the partition key where that tells all, since a server then reads one row per partition.
 std::string select_of(const cql::Table& table, const cql::ColumnDef* tenant) {
@@ -49,10 +50,10 @@ Task<Result<std::optional<std::string>>> find_row(cluster::Session* session, Row
         }
         co_return Answer();
     }
-    options.page_size = kPage;
-    for (std::size_t keys = kPage;; keys += kPage) {
-        std::vector<cql::Cell> none;
-        AWAIT_VALUE(const auto rows, session->execute(select_of(*known, tenant), std::move(none), options));
+    KeyPager pager(*session, select_of(*known, tenant), options);
+    for (std::size_t keys = 0;;) {
+        AWAIT_VALUE(const auto rows, pager.next(kPage));
+        keys += rows.empty() ? kPage : rows.size();  // An empty page has passed tombstones.
         for (const auto row : rows) {
             if (tenant == nullptr) co_return Answer("");
             const auto cell = row[tenant->name];
@@ -62,8 +63,7 @@ Task<Result<std::optional<std::string>>> find_row(cluster::Session* session, Row
             if (named == question.of_others) continue;
             co_return Answer(cell.has_value() ? cql::to_text(*tenant->type, value) : std::string());
         }
-        if (!rows.paging_state()) co_return Answer();
-        options.paging_state = *rows.paging_state();
+        if (pager.paging_state().empty()) co_return Answer();
         if (by.passed(Shard::here().clock().now()) || (question.max_keys != 0 && keys >= question.max_keys))
             co_return fail(Errc::timeout, "the table is too large to scan within the time limit");
     }

@@ -15,8 +15,9 @@ namespace {
 
 /// In points. An empty table is read too.
 constexpr std::size_t kListingCost = 1;
-/// Cassandra holds the first row of each listed partition in memory, with its values, until it has the whole response.
-constexpr std::size_t kKeysPerRequest = 16;
+constexpr std::size_t kKeysPerRequest = LoadedRows::kLeast;
+/// A cluster that loads fewer rows at a time could not list several keys at each point before the sample's deadline.
+constexpr std::size_t kRowsForSeveralKeys = 64;
 
 /// The ring, cut at evenly spaced tokens. The first is at `offset` times their distance.
 std::vector<TokenRange> spread(std::size_t points, double offset) {
@@ -96,7 +97,7 @@ Task<Result<std::vector<PartitionKey>>> RowPicker::list(routing::Side side, Toke
         const auto asked = std::min(limit - listed, kKeysPerRequest);
         auto text = shape_->select_keys(page.range, fmt::format(" LIMIT {}{}", asked, scan_suffix(clusters_.of(side))));
         auto values = shape_->range_values(page.range);
-        AWAIT_VALUE(const auto rows, reader_.seek(side, Seek::keys, std::move(text), std::move(values)));
+        AWAIT_VALUE(const auto rows, reader_.seek(side, Seek::keys, std::move(text), std::move(values), asked));
         CO_TRY(append_keys(*shape_, rows, page));
         if (page.keys.size() < listed + asked) break;
         page.range.start = page.keys.back().token;
@@ -109,6 +110,18 @@ Task<Result<std::vector<PartitionKey>>> RowPicker::list(routing::Side side, Toke
                    kDecay * density.share + ring_share(range)};
     }
     co_return std::move(page.keys);
+}
+
+Task<std::size_t> RowPicker::keys_per_point(routing::Side side) {
+    if (tenant_ == nullptr || pass_.keys_per_point == 1) co_return 1;
+    if (clusters_.of(side).is_scylla()) co_return pass_.keys_per_point;
+    const auto& loaded = reader_.loaded(side);
+    const TokenRange ring;
+    for (int listings = 0; listings < 2 && loaded.limit() < kRowsForSeveralKeys; ++listings) {
+        const auto keys = co_await list(side, ring, loaded.needs_one_row() ? 1 : kKeysPerRequest);
+        if (!keys) break;  // The points meet the same failure, and report it.
+    }
+    co_return loaded.limit() < kRowsForSeveralKeys ? 1 : pass_.keys_per_point;
 }
 
 Task<Status> RowPicker::list_ring(routing::Side side, std::vector<TokenRange> ranges, TableMemory* memory,
@@ -144,7 +157,7 @@ Task<Status> RowPicker::list_ring(routing::Side side, std::vector<TokenRange> ra
     }
     std::vector<Task<Result<std::vector<PartitionKey>>>> reads;
     reads.reserve(ranges.size());
-    const auto limit = tenant_ ? pass_.keys_per_point : 1;
+    const auto limit = co_await keys_per_point(side);
     for (const auto& range : ranges) reads.push_back(list(side, range, limit, memory));
     auto pages = co_await when_all(std::move(reads));
     // The ring goes on at its start.

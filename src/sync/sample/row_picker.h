@@ -90,6 +90,8 @@ class RowPicker {
     std::optional<Partitions> named_partitions();
     Task<Result<std::vector<PartitionKey>>> list(routing::Side side, TokenRange range, std::size_t limit,
                                                  TableMemory* memory = nullptr);
+    /// SamplePass::keys_per_point, or 1 if the table has large rows.
+    Task<std::size_t> keys_per_point(routing::Side side);
     Task<Status> list_ring(routing::Side side, std::vector<TokenRange> ranges, TableMemory* memory, Partitions* into);
     Task<std::vector<PickedRow>> rows_of(Partitions partitions);
     Task<Status> add_row(const Partitions::value_type* partition, std::vector<PickedRow>* into);

@@ -69,9 +69,18 @@ Task<Result<cql::Rows>> SampleReader::send(const Coordinator* at, std::string te
 }
 
 Task<Result<cql::Rows>> SampleReader::read_at(Coordinator at, std::string text, std::vector<cql::Cell> values) {
+    auto& load = loads_[static_cast<std::size_t>(at.side)];
+    const auto weight = reads_.is_paced || clusters_.of(at.side).is_scylla() ? 0 : at.rows;
+    co_await load.permits.take(weight);
     co_await reads_.in_flight.take(1);
+    const auto beside = load.permits.used() - weight;
+    const auto began = Shard::here().now();
     auto rows = co_await send(&at, std::move(text), std::move(values));
+    // A read that fails at once says nothing about the size of the rows.
+    if (rows || is_late(rows.error())) load.rows.measure(at.rows, Shard::here().now() - began, beside);
     reads_.in_flight.give(1);
+    load.permits.allow(load.rows.next_page());
+    load.permits.give(weight);
     co_return rows;
 }
 

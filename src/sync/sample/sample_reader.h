@@ -10,6 +10,7 @@
 #include "runtime/permits.h"
 #include "sync/io/requester.h"
 #include "sync/jobs/watched_scopes.h"
+#include "sync/throttle/loaded_rows.h"
 
 namespace penumbra::sync {
 
@@ -53,10 +54,12 @@ class SampleReader {
         return read_at({.side = side, .level = level}, std::move(text), std::move(values));
     }
     /// Like read(), but a refusal does not count against health(). A kind of seek that the replicas keep refusing
-    /// fails without being sent.
-    Task<Result<cql::Rows>> seek(routing::Side side, Seek kind, std::string text, std::vector<cql::Cell> values) {
-        return read_at({.side = side, .seek = kind}, std::move(text), std::move(values));
+    /// fails without being sent. `rows` is its LIMIT.
+    Task<Result<cql::Rows>> seek(routing::Side side, Seek kind, std::string text, std::vector<cql::Cell> values,
+                                 std::size_t rows = 1) {
+        return read_at({.side = side, .seek = kind, .rows = rows}, std::move(text), std::move(values));
     }
+    const LoadedRows& loaded(routing::Side side) const { return loads_[static_cast<std::size_t>(side)].rows; }
     /// Must precede seek(). The history must outlast the reads.
     void continue_history(SeekHistory* history);
     /// Through each replica of the partition, which prefers its own rows. Other data centres count if they may have
@@ -72,6 +75,12 @@ class SampleReader {
         std::optional<Endpoint> node = std::nullopt;
         Level level = Level::one;
         std::optional<Seek> seek = std::nullopt;
+        std::size_t rows = 1;
+    };
+    /// What one cluster loads of this table for a sample that no budget paces.
+    struct Load {
+        LoadedRows rows;
+        Permits permits{1};  ///< The first read goes alone.
     };
 
     Task<Result<cql::Rows>> read_at(Coordinator at, std::string text, std::vector<cql::Cell> values);
@@ -80,6 +89,7 @@ class SampleReader {
     const WatchedClusters& clusters_;
     SampleReads& reads_;
     SeekHistory* history_ = nullptr;
+    std::array<Load, 2> loads_;  ///< by Side
     Report report_;
     std::size_t answered_ = 0;
     std::vector<Error> overloads_;

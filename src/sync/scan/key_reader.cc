@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "cql/types/token.h"
+#include "sync/io/row_stream.h"
 
 namespace penumbra::sync {
 
@@ -30,20 +31,27 @@ Status append_keys(const TableShape& shape, const cql::Rows& rows, KeyPage& page
 
 namespace {
 
-Task<Result<KeyPage>> read_keys_of(Requester* cluster, ShapePtr shape, TokenRange range, std::int32_t limit) {
+Task<Result<KeyPage>> read_keys_of(Requester* cluster, LoadedRows* loaded, ShapePtr shape, TokenRange range,
+                                   std::int32_t limit) {
     // ScyllaDB answers a run of tombstones with empty pages. A row scan reads on through them, within the budget.
     constexpr int kMaxPages = 16;
     const auto text = shape->select_keys(range, scan_suffix(cluster->session()));
     const auto values = shape->range_values(range);
+    const bool may_be_large = may_have_large_pages(cluster->session(), *shape);
     KeyPage page;
     page.range = range;
     Bytes paging_state;
-    for (int pages = 0; pages < kMaxPages; ++pages) {
-        AWAIT_VALUE(const auto rows, cluster->read_page(text, values, paging_state, limit));
+    for (int pages = 1; pages <= kMaxPages; ++pages) {
+        const auto left = std::max(limit - static_cast<std::int32_t>(page.keys.size()), 1);
+        const auto asked = may_be_large ? std::min(left, static_cast<std::int32_t>(loaded->next_page())) : limit;
+        const auto began = Shard::here().now();
+        AWAIT_VALUE(const auto rows, cluster->read_page(text, values, paging_state, asked));
+        loaded->measure(rows.size(), Shard::here().now() - began);
         CO_TRY(append_keys(*shape, rows, page));
         paging_state = rows.paging_state().value_or(Bytes());
         if (paging_state.empty()) co_return page;
         if (page.keys.empty() || page.keys.front().token >= page.keys.back().token) continue;
+        if (asked < left && pages < kMaxPages) continue;
         page.range.end = TokenRange::of(page.keys.back().token).start;
         co_return page;
     }
@@ -53,10 +61,11 @@ Task<Result<KeyPage>> read_keys_of(Requester* cluster, ShapePtr shape, TokenRang
 
 }  // namespace
 
-Task<Result<KeyPage>> read_keys(Work* work, ShapePtr shape, Reads reads, TokenRange range, std::int32_t limit) {
+Task<Result<KeyPage>> read_keys(Work* work, ListingLoads* loads, ShapePtr shape, Reads reads, TokenRange range,
+                                std::int32_t limit) {
     std::vector<Task<Result<KeyPage>>> tasks;
-    tasks.push_back(read_keys_of(&work->from, shape, range, limit));
-    if (reads == Reads::both) tasks.push_back(read_keys_of(&work->to, shape, range, limit));
+    tasks.push_back(read_keys_of(&work->from, &loads->primary, shape, range, limit));
+    if (reads == Reads::both) tasks.push_back(read_keys_of(&work->to, &loads->shadow, shape, range, limit));
     auto results = co_await when_all(std::move(tasks));
     KeyPage all;
     all.range = range;

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "sync/io/work.h"
+#include "sync/throttle/loaded_rows.h"
 
 namespace penumbra::sync {
 
@@ -23,11 +24,18 @@ struct KeyPage {
     std::vector<PartitionKey> keys;
 };
 
+/// What the listings of one table have shown so far.
+struct ListingLoads {
+    LoadedRows primary;
+    LoadedRows shadow;
+};
+
 /// Adds the keys of a result of TableShape::select_keys() for `page.range`.
 Status append_keys(const TableShape& shape, const cql::Rows& rows, KeyPage& page);
 
 /// Lists the partitions at the start of `range`: up to about `limit` from each cluster. The page ends between two
 /// tokens, so it has all partitions that share a token.
-Task<Result<KeyPage>> read_keys(Work* work, ShapePtr shape, Reads reads, TokenRange range, std::int32_t limit);
+Task<Result<KeyPage>> read_keys(Work* work, ListingLoads* loads, ShapePtr shape, Reads reads, TokenRange range,
+                                std::int32_t limit);
 
 }  // namespace penumbra::sync

@@ -61,7 +61,7 @@ Task<Status> Scanner::share_keys(Work* work, SubscriptionPtr own) {
             claims.push_back({other, other->table.claim(*range)});
     }
     const auto began = Shard::here().clock().now();
-    auto page = co_await read_keys(work, shape, own->reads, *range, limit);
+    auto page = co_await read_keys(work, &own->loads, shape, own->reads, *range, limit);
     const auto took = (Shard::here().clock().now() - began) * static_cast<int>(clusters.size());
     release();
 
