@@ -39,7 +39,7 @@ class Ring:
         if not support.keeps_clusters():
             self._cleanup.callback(self.cluster.down)
         self._admin = connect(self.addresses, SUPERUSER)
-        self._cleanup.callback(self._admin.cluster.shutdown)
+        self._cleanup.callback(self._disconnect)
         self.execute(f"ALTER KEYSPACE system_auth WITH {replication()}")
         self.repair("system_auth")
 
@@ -111,6 +111,9 @@ class Ring:
         self.cluster.do("restart")
         self._wait_until_whole()
 
+    def _disconnect(self) -> None:
+        self._admin.cluster.shutdown()
+
     def _home(self, node: int) -> Path:
         return Path(self.cluster.status()["directory"]) / f"node{node}"
 
@@ -119,7 +122,6 @@ class Ring:
         everywhere = SimpleStatement("SELECT role FROM system_auth.roles", consistency_level=ConsistencyLevel.ALL)
 
         def read_through(address: str) -> list:
-            # A session that has lost all nodes at once may never use one of them again.
             session = connect([address], SUPERUSER)
             with session.cluster:
                 return list(session.execute(everywhere))
@@ -128,3 +130,6 @@ class Ring:
             return all(isinstance(outcome(partial(read_through, address)), list) for address in self.addresses)
 
         eventually(is_whole, f"all nodes of {self.name} reach each other", 180, interval=0.5)
+        # A session that has lost all nodes at once may never use one of them again.
+        self._disconnect()
+        self._admin = connect(self.addresses, SUPERUSER)
