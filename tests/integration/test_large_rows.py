@@ -18,8 +18,10 @@ def test_a_table_of_large_rows_moves(penumbra: Callable[..., Penumbra], both: tu
                                      key: str) -> None:
     source, target = both
     for session in both:
-        session.execute(f"CREATE TABLE files (system_domain_id text, id int, body blob, PRIMARY KEY ({key}))", timeout=60)
-    insert, body = source.prepare("INSERT INTO files (system_domain_id, id, body) VALUES (?, ?, ?)"), os.urandom(ROW_BYTES)
+        session.execute(f"CREATE TABLE files (system_domain_id text, id int, body blob, PRIMARY KEY ({key}))",
+                        timeout=60)
+    insert = source.prepare("INSERT INTO files (system_domain_id, id, body) VALUES (?, ?, ?)")
+    body = os.urandom(ROW_BYTES)
     for number in range(ROWS):
         source.execute(insert, (f"t{number}", number, body), timeout=60)
     process = penumbra("--allowed-skew", "10s")

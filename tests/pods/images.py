@@ -19,8 +19,8 @@ AUTHORITIES = Path("/usr/local/share/ca-certificates")
 REPOSITORY = "localhost/penumbra"
 TAG, RELEASED_TAG = "0.1.0", "released"
 # The files that decide how the packaged program behaves. A change of a test or of the manual builds no new image.
-PACKAGE_INPUTS = ("src", "web", "cmake", "deploy/package", "CMakeLists.txt", "CMakePresets.json", "tools/build", "tools/setup",
-                  "tools/packages.txt", ":!src/**/tests/**")
+PACKAGE_INPUTS = ("src", "web", "cmake", "deploy/package", "CMakeLists.txt", "CMakePresets.json", "tools/build",
+                  "tools/setup", "tools/packages.txt", ":!src/**/tests/**")
 
 
 def _run(*command: str | Path) -> str:
@@ -36,7 +36,8 @@ def _buildah(work: Path, *arguments: str | Path) -> str:
 
 
 def _build(work: Path, context: Path, name: str, archive: Path, *options: str) -> None:
-    _buildah(work, "bud", "--isolation", "chroot", "--pull-never", "--format", "docker", "--tag", name, *options, context)
+    _buildah(work, "bud", "--isolation", "chroot", "--pull-never", "--format", "docker", "--tag", name, *options,
+             context)
     _buildah(work, "push", name, f"docker-archive:{work / 'image.tar'}:{name}")
     (work / "image.tar").rename(archive)
 
@@ -86,7 +87,7 @@ def _archive(cache: Path, tag: str, inputs: list[Path]) -> Path:
 
 def _image_of_sources(work: Path, cache: Path) -> Path:
     """The whole Dockerfile. Its build stage keeps a compiler cache, so only the first build takes long."""
-    names = _run("git", "-C", ROOT, "ls-files", "-z", "--cached", "--others", "--exclude-standard", "--", *PACKAGE_INPUTS)
+    names = _run("git", "-C", ROOT, "ls-files", "-z", "--cached", "--others", "--exclude-standard", *PACKAGE_INPUTS)
     archive = _archive(cache, TAG, [ROOT / name for name in sorted(names.split("\0")) if (ROOT / name).is_file()])
     if not archive.exists():
         _bases(work, cache)
@@ -124,7 +125,8 @@ def build_images() -> list[Path]:
                 'FROM scratch\nCOPY busybox /\nUSER 65535\nENTRYPOINT ["/busybox", "sleep", "1000000"]\n')
             _build(work, context, PAUSE, pause)
         present, released = os.environ.get("PENUMBRA_BIN"), os.environ.get("PENUMBRA_BIN_BEFORE")
-        images = [pause, _image_of_program(work, cache, Path(present), TAG) if present else _image_of_sources(work, cache)]
+        image = _image_of_program(work, cache, Path(present), TAG) if present else _image_of_sources(work, cache)
+        images = [pause, image]
         if released:
             images.append(_image_of_program(work, cache, Path(released), RELEASED_TAG))
         return images
