@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include "base/inject.h"
 #include "cql/types/token.h"
 
 namespace penumbra::sync {
@@ -34,6 +35,26 @@ std::vector<TokenRange> spread(std::size_t points, double offset) {
 
 bool is_in_partition_key(const cql::ColumnDef* column) {
     return column != nullptr && column->kind == cql::ColumnKind::partition_key;
+}
+
+std::optional<std::int64_t> last_write(const RowOutline& outline) {
+    return std::ranges::max(outline.written);
+}
+
+/// A replica that has lost its rows gets those back that clients keep writing. The partition's other end may be older.
+Task<void> prefer_older_end(SampleReader* reader, ShapePtr shape, const OutlineQueries* queries, PickedRow* row) {
+    if (shape->clustering().empty() || INJECT("sync.sample_rewritten_rows")) co_return;
+    const auto partition = row->outline.key.partition;
+    const auto rows =
+        co_await reader->seek(row->side, Seek::greatest, queries->select_end(OutlineQueries::End::greatest),
+                              shape->key_values(partition, {}));
+    if (!rows) co_return;  // The row that was picked is a sample too.
+    const auto decoded = queries->decode(rows.value(), partition);
+    if (!decoded) co_return;
+    const auto& last = decoded.value();
+    if (last && last->has_times() && !last->expires_soon && last->tenant == row->outline.tenant &&
+        last_write(*last) < last_write(row->outline))
+        row->outline = *last;
 }
 
 }  // namespace
@@ -256,7 +277,11 @@ Task<Status> RowPicker::add_row(const Partitions::value_type* partition, std::ve
         if (!outline) continue;
         const auto& route = known ? *known : routes_.of_tenant(outline->tenant);
         if (!is_sampled(route, outline->key.token)) continue;
-        if (!outline->expires_soon) into->push_back({std::move(*outline), side, route});
+        if (outline->expires_soon) break;
+        PickedRow row{std::move(*outline), side, route};
+        if (row.outline.has_times() && last_write(row.outline) > pass_.scopes.at(route.scope).shadow_since)
+            co_await prefer_older_end(&reader_, shape_, &queries_, &row);
+        into->push_back(std::move(row));
         break;
     }
     co_return ok();

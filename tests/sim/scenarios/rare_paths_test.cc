@@ -39,6 +39,11 @@ Partition& empty_partition_in_shadow_sync(Scenario& scenario) {
 TEST(RarePaths, ASwitchWaitsForTheResyncOfAConditionalWrite) {
     Scenario::play({}, [](Scenario& scenario) {
         auto& world = scenario.world();
+        // The sample before the switch is slow too, and would outlast the resync.
+        auto& proxy = scenario.deployment().proxies().front();
+        ASSERT_TRUE(scenario.deployment().stop(proxy));
+        scenario.deployment().launch(proxy, {"--verify.sample-period", "0s"});
+        scenario.deployment().start_all();
         auto& partition = empty_partition_in_shadow_sync(scenario);
         scenario.set_links(Side::target, network::cut);
         EXPECT_TRUE(write_conditionally(world, partition));

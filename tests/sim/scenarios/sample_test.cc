@@ -44,11 +44,11 @@ class Stock {
     void truncate(Side side) { world_.site(side).execute("TRUNCATE shop.stock"); }
     std::size_t rows_on(Side side) { return world_.site(side).cluster().read(kSelect).value().rows.size(); }
     /// The fewest rows that a read at ONE through any node of the target returns.
-    std::size_t rows_at_one() {
+    std::size_t rows_at_one(const char* select = kSelect) {
         std::size_t fewest = SIZE_MAX;
         for (const auto node : target().members())
             fewest =
-                std::min(fewest, target().cluster().request(node, kSelect, cql::Consistency::one).value().rows.size());
+                std::min(fewest, target().cluster().request(node, select, cql::Consistency::one).value().rows.size());
         return fewest;
     }
     void set_replicas(int count, Side side = Side::target) {
@@ -218,6 +218,50 @@ TEST(Sample, ANodeThatJoinedWithoutRowsGetsThem) {
         std::this_thread::sleep_for(Seconds(30));
         stock.expect_rest();
         EXPECT_TRUE(stock.switches());
+    });
+}
+
+TEST(Sample, RowsThatClientsKeepWritingHideNoEmptyNode) {
+    Scenario::play({"replicas", "spare_nodes"}, [](Scenario& scenario) {
+        constexpr std::size_t kPartitions = 20;
+        Stock stock(scenario, kPartitions);
+        succeed(scenario.world(), {"migration", "create", "acme", "--tenant", "acme", "--table", "shop.stock"});
+        succeed(scenario.world(), {"run", "acme", "--until", "shadow_sync"});
+        std::this_thread::sleep_for(Seconds(25));  // The next regular sample comes after the writes.
+        stock.join_empty_node();
+        Client client(scenario.deployment().contact_points());
+        for (std::size_t bucket = 0; bucket < kPartitions; ++bucket) {
+            ASSERT_TRUE(client.execute({fmt::format(
+                "UPDATE shop.stock SET n = 2 WHERE tenant_id = 'acme' AND bucket = {} AND id = 0", bucket)}));
+        }
+        EXPECT_LT(stock.rows_at_one(), 2 * kPartitions);
+        Scenario::await("the rows", kMinute, [&] { return stock.rows_at_one() == 2 * kPartitions; });
+    });
+}
+
+TEST(Sample, AnEmptyNodeGetsTheTablesWhoseSampledRowsItHas) {
+    Scenario::play({"replicas", "spare_nodes"}, [](Scenario& scenario) {
+        constexpr std::size_t kPartitions = 20;
+        constexpr auto kSelect = "SELECT * FROM shop.queues";
+        Client client(scenario.deployment().contact_points());
+        const auto write_rows = [&client](int id) {
+            for (std::size_t bucket = 0; bucket < kPartitions; ++bucket) {
+                EXPECT_TRUE(client.execute({fmt::format(
+                    "UPDATE shop.queues SET n = 1 WHERE tenant_id = 'acme' AND bucket = {} AND id = {}", bucket, id)}));
+            }
+        };
+        ASSERT_TRUE(
+            client.execute({"CREATE TABLE shop.queues (tenant_id text, bucket int, id int, n int, PRIMARY KEY "
+                            "((tenant_id, bucket), id))"}));
+        for (const int id : {0, 1, 2}) write_rows(id);
+        Stock stock(scenario, 200);
+        stock.prove();
+        std::this_thread::sleep_for(Seconds(25));  // The next regular sample comes after the writes.
+        stock.join_empty_node();
+        std::this_thread::sleep_for(Seconds(1));
+        for (const int id : {0, 2}) write_rows(id);
+        EXPECT_LT(stock.rows_at_one(kSelect), 3 * kPartitions);
+        Scenario::await("the rows", kMinute, [&] { return stock.rows_at_one(kSelect) == 3 * kPartitions; });
     });
 }
 
