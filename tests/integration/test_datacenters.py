@@ -15,9 +15,11 @@ import pytest
 import support
 from cassandra import ConsistencyLevel
 from cassandra.cluster import Session
+from cassandra.concurrent import execute_concurrent_with_args
 from cassandra.query import SimpleStatement
 from members import Etcd, Member
-from support import CassandraCluster, eventually
+from silent_loss import COLUMNS, Tombstones
+from support import CassandraCluster, CommandFailed, eventually
 from tenants import FLAGS, move, rows
 
 pytestmark = [pytest.mark.timeout(900), pytest.mark.cassandra_only("it reads Cassandra's traces")]
@@ -29,6 +31,8 @@ TABLE = f"{KEYSPACE}.t"
 INSERT = f"INSERT INTO {TABLE} (tenant, id, v) VALUES ('acme', %s, 1)"
 SELECT = f"SELECT v FROM {TABLE} WHERE tenant = 'acme' AND id = %s"
 TAKEOVER_SECONDS = 15
+RING_ROWS = 10_000
+NOTICE_SECONDS = 60
 
 
 @dataclass
@@ -132,6 +136,72 @@ def test_a_repair_keeps_writes_that_have_not_reached_the_leaders_data_centre(sit
     sites.proxies["east"].settled()
     sites.proxies["east"].cli("verify", "acme", "--repair", "--discard-newer")
     assert [rows(sites.target, SELECT, (key,)) for key in (2, 3)] == [[(1,)], [(1,)]]
+
+
+@dataclass
+class Standby:
+    """A migration in `target_primary`, whose shadow can lose the rows of 1 % of the ring."""
+
+    name: str  # also of its keyspace
+    lost: list[int]
+    tombstones: Tombstones
+
+    def read_lost(self, session: Session) -> list[int]:
+        texts = (f"SELECT id FROM {self.name}.t WHERE id = {key}" for key in self.lost)
+        statements = (SimpleStatement(text, consistency_level=ConsistencyLevel.LOCAL_ONE) for text in texts)
+        return [key for statement in statements for (key,) in rows(session, statement)]
+
+
+@pytest.fixture
+def standby(sites: Sites, nodes: dict[str, CassandraCluster]) -> Iterator[Standby]:
+    name, leader = "ring_" + uuid.uuid4().hex[:12], sites.proxies["east"]
+    for session, settings in ((sites.source, replication(*NODES)), (sites.target, replication("datacenter1"))):
+        session.execute(f"CREATE KEYSPACE {name} WITH replication = {settings}", timeout=120)
+        session.execute(f"CREATE TABLE {name}.t {COLUMNS}", timeout=120)
+    insert = sites.source.prepare(f"INSERT INTO {name}.t (id, v) VALUES (?, 1)")
+    insert.consistency_level = ConsistencyLevel.ALL
+    execute_concurrent_with_args(sites.source, insert, [(key,) for key in range(RING_ROWS)])
+    span = f"token(id) > {2**61} AND token(id) <= {2**61 + 2**64 // 100}"
+    lost = [key for (key,) in rows(sites.source, f"SELECT id FROM {name}.t WHERE {span}")]
+    assert len(lost) > RING_ROWS // 200
+    sites.source.execute(f"CREATE KEYSPACE {name}_files WITH replication = {replication(*NODES)}", timeout=120)
+    tombstones = Tombstones(nodes["west"], sites.source, f"{name}_files", name, lost)
+    leader.cli("migration", "create", name, "--table", f"{name}.*")
+    leader.cli("run", name, "--until", "target_primary", "--wait")
+    yield Standby(name, lost, tombstones)
+    leader.cli("cancel", name, "--force", "--reason", "the test has ended")
+    sites.target.execute(f"DROP KEYSPACE {name}", timeout=120)
+
+
+@pytest.mark.parametrize("losers", [("west",), ("east",), ("east", "west")], ids="+".join)
+def test_a_lost_part_of_the_ring_ends_the_proof_within_a_minute(
+        sites: Sites, nodes: dict[str, CassandraCluster], standby: Standby, losers: tuple[str, ...]) -> None:
+    def health() -> dict:
+        return sites.proxies["east"].http("GET", f"/v1/migrations/{standby.name}")[1]["health"]
+
+    assert health()["doubt"] is None
+    for site in losers:
+        standby.tombstones.purge(nodes[site], standby.name, "t")
+    doubt = eventually(lambda: health()["doubt"], "the proof ends", NOTICE_SECONDS)
+    assert f"{standby.name}.t" in doubt["why"]
+    if len(losers) == len(NODES):
+        assert health()["sync"] == "unknown"
+        eventually(lambda: health()["next_command"], "Penumbra has compared the table", NOTICE_SECONDS)
+        sites.proxies["east"].cli("verify", standby.name, "--repair")
+    eventually(lambda: health()["sync"] == "in_step", "the shadow has its rows again", NOTICE_SECONDS)
+    sites.proxies["east"].cli("reverse", standby.name)
+    for application in sites.applications.values():
+        assert standby.read_lost(application) == standby.lost
+
+
+def test_no_switch_follows_a_loss_in_the_other_data_centre(
+        sites: Sites, nodes: dict[str, CassandraCluster], standby: Standby) -> None:
+    standby.tombstones.purge(nodes["west"], standby.name, "t")
+    try:
+        sites.proxies["east"].cli("reverse", standby.name, "-o", "json")
+    except CommandFailed as refusal:
+        assert f"lack rows of {standby.name}.t" in json.dumps(refusal.json)
+    assert standby.read_lost(sites.applications["west"]) == standby.lost
 
 
 @pytest.fixture(scope="module")

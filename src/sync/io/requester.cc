@@ -292,6 +292,8 @@ Task<Result<cql::Rows>> Requester::read_on(Endpoint node, std::string text, std:
     for (const auto& value : values) views.push_back(cql::view_of(value));
     cql::Parameters parameters;
     parameters.values = views;
+    // At ONE, Cassandra's dynamic snitch may pass over the node for a replica in another data centre.
+    parameters.consistency = cql::Consistency::local_one;
     Bytes request;
     cql::encode_query(request, {}, text, parameters);
     const auto timeout = options_.under_hold ? options_.hold_patience : options_.request_timeout;
