@@ -1,6 +1,7 @@
 #include "proxy/client/client_connection.h"
 
 #include <algorithm>
+#include <utility>
 
 #include <fmt/format.h>
 
@@ -96,7 +97,7 @@ void ClientConnection::hold_back_if_busy() {
 }
 
 void ClientConnection::read_on_if_ready() {
-    if (!stream_->paused() || is_leaving_) return;
+    if (!stream_->paused() || is_leaving_ || waiting_bytes_ > 0) return;
     // The last of its answers, or its own reading, brings us here again.
     if (is_behind()) {
         stream_->tell_when_below(stream_->unsent() / 2);
@@ -123,9 +124,30 @@ void ClientConnection::refuse_overload(std::int16_t stream, std::size_t bytes) {
 
 std::size_t ClientConnection::on_data(MutableBytes data) {
     hold_back_if_busy();
+    // The stream copies what is left to it. That costs less than the cache misses of an early start.
+    const bool must_wait = !std::exchange(has_turn_, false) && !shard_.intake().is_open();
+    if (must_wait && !stream_->paused() && arriving_.bytes() == 0 && !data.empty()) {
+        waiting_bytes_ = data.size();
+        stream_->pause();
+        shard_.intake().wait(*this);
+        return 0;
+    }
+    const auto before = shard_.counters().requests;
     const auto dealt = read(data);
+    if (const auto requests = shard_.counters().requests - before; requests > 0) {
+        shard_.intake().count(requests);
+        request_bytes_ = std::max<std::size_t>(dealt / requests, 1);
+    }
     if (is_open()) kept_.set(arriving_.bytes() > 0 ? 0 : reader_.held());
     return dealt;
+}
+
+std::size_t ClientConnection::on_turn() {
+    const auto requests = std::exchange(waiting_bytes_, 0) / request_bytes_;
+    if (!is_open() || is_leaving_) return 0;
+    has_turn_ = true;
+    stream_->resume();
+    return requests;
 }
 
 std::size_t ClientConnection::read(MutableBytes data) {

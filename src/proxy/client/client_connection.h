@@ -14,6 +14,7 @@
 #include "cql/protocol/wire_reader.h"
 #include "cql/protocol/wire_writer.h"
 #include "proxy/client/client_identity.h"
+#include "proxy/shard/intake.h"
 #include "routing/phase.h"
 #include "runtime/memory_budget.h"
 #include "runtime/stream.h"
@@ -29,7 +30,7 @@ class ShardServices;
 /// Its memory is the shard's budget's (MemoryBudget): what its stream's buffers hold, and a long request when its
 /// header is read. What cannot be paid for is answered with OVERLOADED, and a client that does not read its answers is
 /// not read from.
-class ClientConnection final : Stream::Handler, cql::WireReader::Admission {
+class ClientConnection final : Stream::Handler, cql::WireReader::Admission, Intake::Client {
   public:
     /// Keeps the list of connections, and serves their requests.
     class Host {
@@ -124,6 +125,7 @@ class ClientConnection final : Stream::Handler, cql::WireReader::Admission {
     void on_drained() override;
     void before_flush(Bytes& out, std::size_t from) override;
     bool admit(const cql::FrameHeader& header, std::size_t total) override;
+    std::size_t on_turn() override;
     std::size_t read(MutableBytes data);
     void forget_memory();
     void refuse_overload(std::int16_t stream, std::size_t bytes);
@@ -169,6 +171,9 @@ class ClientConnection final : Stream::Handler, cql::WireReader::Admission {
     bool wants_schema_events_ = false;
     bool wants_status_events_ = false;
     std::size_t in_flight_ = 0;
+    std::size_t request_bytes_ = 1;  ///< on average, in the last read
+    std::size_t waiting_bytes_ = 0;  ///< what the stream keeps until the Intake gives this client its turn
+    bool has_turn_ = false;
     bool is_leaving_ = false;   ///< see take_no_more()
     bool is_outdated_ = false;  ///< see review_login()
     MemoryHold arriving_;       ///< for a long request that is not all there

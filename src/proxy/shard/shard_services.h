@@ -10,6 +10,7 @@
 #include "proxy/forward/share.h"
 #include "proxy/plan/text_cache.h"
 #include "proxy/shard/deadlines.h"
+#include "proxy/shard/intake.h"
 #include "proxy/shard/login_generations.h"
 #include "proxy/shard/login_trials.h"
 #include "proxy/shard/proxy_context.h"
@@ -112,6 +113,7 @@ class ShardServices {
     TextCache& texts() { return texts_; }
     ScopeGate& gate(routing::ScopeId scope) { return gates_.of(scope); }
     ScopeGates& gates() { return gates_; }
+    Intake& intake() { return intake_; }
     Deadlines& deadlines() { return deadlines_; }
     Speculation& speculation() { return speculation_; }
     WritePatience& write_patience() { return write_patience_; }
@@ -152,6 +154,7 @@ class ShardServices {
     VirtualTables virtual_tables_;
     cql::FrameEdit edit_;
     Bytes scratch_;
+    Intake intake_;
     Deadlines deadlines_;
     WritePatience write_patience_;
     Gate tasks_;

@@ -107,8 +107,11 @@ std::int64_t TimestampFloors::highest(std::int64_t shadow_since, std::int64_t no
 
 bool TimestampFloors::is_below(std::optional<cql::Token> token, std::int64_t timestamp, std::int64_t shadow_since,
                                std::int64_t now) const {
-    const auto floor = std::max(floor_in(of_all_, now), token ? floor_in(floors_[slot(*token)], now) : 0);
-    if (floor > 0 && timestamp <= floor) return true;
+    // Most writes are above every floor, and their slot would be a cache miss.
+    if (timestamp <= highest_.load()) {
+        const auto floor = std::max(floor_in(of_all_, now), token ? floor_in(floors_[slot(*token)], now) : 0);
+        if (floor > 0 && timestamp <= floor) return true;
+    }
     return shadow_since > 0 && timestamp < std::max(shadow_since, floor_in(began_at_, now)) + lead(now);
 }
 
