@@ -15,6 +15,7 @@ from stand import PHASES, Bench, CannotMeasure, Deployment, Pinning, Processes
 
 # Style, protocol version and seconds for each phase. Most applications use prepared statements.
 LOADS = (("prepared", "v4", 0.4), ("prepared", "v5", 0.2), ("simple", "v4", 0.1), ("batch", "v4", 0.1))
+PORT = 19742  # A database on the build machine may listen on 9042 of every address.
 
 
 @contextlib.contextmanager
@@ -28,7 +29,7 @@ def counters_to(directory: Path) -> Iterator[None]:
 
 
 def train(directory: Path) -> None:
-    options = argparse.Namespace(network=os.environ.get("PENUMBRA_TEST_NET", "127.0.97"), port=9042, warmup=0)
+    options = argparse.Namespace(network=os.environ.get("PENUMBRA_TEST_NET", "127.0.97"), port=PORT, warmup=0)
     processes = Processes(Pinning(), directory)
     bench = Bench(options, processes, Deployment(value_size=200))
     try:
@@ -50,7 +51,7 @@ def main() -> int:
         with tempfile.TemporaryDirectory(prefix="penumbra-train-") as directory:
             train(Path(directory))
     except CannotMeasure as why:
-        print(f"the training load failed: {why}\nUnset PENUMBRA_TRAIN to build the package without it", file=sys.stderr)
+        print(f"the training load failed: {why}\nSet PENUMBRA_TRAIN=0 to build without it", file=sys.stderr)
         return 1
     return 0
 
