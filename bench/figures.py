@@ -77,11 +77,19 @@ class Results:
         values = [value for value in map(figure, self.runs.get((shape, operation, path), [])) if value is not None]
         return statistics.median(values) if values else None
 
-    def median_ratio(self, shape: str, operation: str, path: str) -> float | None:
+    def ratios(self, shape: str, operation: str, path: str) -> list[float]:
         """Each run against nginx of the same round: what else the machine did meanwhile mostly falls out."""
         pairs = zip(self.runs.get((shape, operation, path), []), self.runs.get((shape, operation, "nginx"), []))
-        values = [value for value in (ratio(*pair) for pair in pairs) if value is not None]
+        return [value for value in (ratio(*pair) for pair in pairs) if value is not None]
+
+    def median_ratio(self, shape: str, operation: str, path: str) -> float | None:
+        values = self.ratios(shape, operation, path)
         return statistics.median(values) if values else None
+
+    def ratio_spread(self, shape: str, operation: str, path: str) -> float | None:
+        """How far the furthest round is from the median, as a share of it."""
+        values = self.ratios(shape, operation, path)
+        return max(abs(value / statistics.median(values) - 1) for value in values) if values else None
 
     def measured_of(self, limit: Limit) -> float | None:
         if (limit.of, limit.operation) in self.single:
@@ -116,7 +124,8 @@ class Results:
                    for name in ("p50", "p90", "p99", "p99.9", "p99.99", "max")},
                 "cpu_us": self.median(*where, cpu),
                 "cpu_share": self.median(*where, lambda r: r.get("cpu_share")),
-                "cpu_ratio_to_nginx": self.median_ratio(*where)})
+                "cpu_ratio_to_nginx": self.median_ratio(*where),
+                "ratio_spread": self.ratio_spread(*where)})
         return rows
 
 
@@ -126,7 +135,7 @@ def number(value: float | None, form: str) -> str:
 
 def print_table(rows: list[dict]) -> None:
     print(f"\n{'shape':19}{'':7}{'path':15}{'requests/s':>11}{'p50 us':>9}{'p99 us':>9}{'p99.9 us':>10}"
-          f"{'cpu us/req':>12}{'core':>6}{'to nginx':>10}")
+          f"{'cpu us/req':>12}{'core':>6}{'to nginx':>10}{'spread':>8}")
     before = None
     for row in rows:
         group = (row["shape"], row["operation"])
@@ -136,7 +145,7 @@ def print_table(rows: list[dict]) -> None:
         print(f"{row['shape']:19}{row['operation']:7}{row['path']:15}{number(row['requests_per_second'], ',.0f'):>11}"
               f"{number(row['p50_us'], '.0f'):>9}{number(row['p99_us'], '.0f'):>9}{number(row['p99.9_us'], '.0f'):>10}"
               f"{number(row['cpu_us'], '.2f'):>12}{number(row['cpu_share'], '.0%'):>6}"
-              f"{number(row['cpu_ratio_to_nginx'], '.2f'):>10}")
+              f"{number(row['cpu_ratio_to_nginx'], '.2f'):>10}{number(row.get('ratio_spread'), '.0%'):>8}")
 
 
 def judge(results: Results) -> list[dict]:

@@ -302,7 +302,7 @@ stream {{
 
     def start_load(self, path: str, operation: str, shape: str, rate: float = 0,
                    duration: float | None = None, penumbra: str = "penumbra",
-                   value_size: int | None = None) -> subprocess.Popen:
+                   value_size: int | None = None, warmup: float | None = None) -> subprocess.Popen:
         connections, in_flight = shape.split("x")
         part = self.deployment.tenants // len(PHASES)
         ours = self.penumbras[penumbra]
@@ -311,7 +311,7 @@ stream {{
         command = [program("bench_load"), "--json", "--to", address, "--connections", connections, "--in-flight",
                    in_flight, "--reads", "1" if operation == "read" else "0", "--style", self.args.style, "--version",
                    self.args.version, "--value-size", str(value_size or self.deployment.value_size), "--first-tenant", str(first),
-                   "--tenants", str(part), "--warmup", str(self.args.warmup), "--duration",
+                   "--tenants", str(part), "--warmup", str(self.args.warmup if warmup is None else warmup), "--duration",
                    str(duration or self.args.duration), *self.tls_flags("--tls-ca", self.certificate)]
         if rate:
             command += ["--rate", str(int(rate))]
