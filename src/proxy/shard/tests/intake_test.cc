@@ -53,7 +53,8 @@ TEST(IntakeTurns, AnswerEachRequestOfManyBusyClientsOnce) {
     World world;
     Bytes burst;
     for (std::int16_t stream = kFirst; stream < kFirst + kDepth; ++stream)
-        cql::encode_query(burst, {.stream = stream}, "INSERT INTO app.rows (tenant, id, v) VALUES ('acme', 1, 'x')", {});
+        cql::encode_query(burst, {.stream = stream}, "INSERT INTO app.rows (tenant, id, v) VALUES ('acme', 1, 'x')",
+                          {});
     std::vector<std::unique_ptr<Client>> clients(9);
     for (auto& client : clients) client = world.client();
     for (auto& client : clients) client->raw(burst);
