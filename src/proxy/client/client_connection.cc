@@ -126,7 +126,9 @@ std::size_t ClientConnection::on_data(MutableBytes data) {
     hold_back_if_busy();
     // The stream copies what is left to it. That costs less than the cache misses of an early start.
     const bool must_wait = !std::exchange(has_turn_, false) && !shard_.intake().is_open();
-    if (must_wait && !stream_->paused() && arriving_.bytes() == 0 && !data.empty()) {
+    // Waiting bytes count against the budget, and must not take the memory of requests and responses.
+    const bool has_room = shard_.memory().used() + data.size() < shard_.memory().limit() / 8;
+    if (must_wait && has_room && !stream_->paused() && arriving_.bytes() == 0 && !data.empty()) {
         waiting_bytes_ = data.size();
         stream_->pause();
         shard_.intake().wait(*this);
