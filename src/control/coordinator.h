@@ -32,7 +32,8 @@ namespace penumbra::control {
 ///
 /// Invariants:
 /// - memory, store and the published router agree, except between two steps of one change;
-/// - a scope that is not shadowed has no pending writes; its records of copy and verify are empty unless it is complete;
+/// - a scope that is not shadowed has no pending writes; its records of copy and verify are empty unless it is
+/// complete;
 /// - no row belongs to two migrations.
 class Coordinator {
   public:
@@ -181,8 +182,9 @@ class Coordinator {
     Log log_{"control"};
     CommandQueue queue_;
     Book book_;
-    TableWatch tables_{book_, options_.tenant_column, surroundings_.is_changing, [this](const TableName& name) {
-                           return surroundings_.pending_ddl->concerns(routing::Side::source, name.first, name.second);
+    TableWatch tables_{book_, options_.tenant_column, surroundings_.is_changing,
+                       [this](routing::Side side, const TableName& name) {
+                           return surroundings_.pending_ddl->concerns(side, name.first, name.second);
                        }};
     ContestCheck contests_{surroundings_, tables_};
     Jobs jobs_;

@@ -96,7 +96,7 @@ TableRecord::Origin TableWatch::origin_of(const TableName& name, const TableReco
         if (before.origin == own) return own;
         return is_on_source ? contested : foreign;
     }
-    if (is_on_source || (is_changing_ && is_changing_(name)) || is_pending_(name)) return own;
+    if (is_on_source || (is_changing_ && is_changing_(name)) || is_pending_(routing::Side::source, name)) return own;
     // The first releases stored no tables, and a backup lacks those that clients have created since.
     const auto& table = *table_on(routing::Side::target, schemas_, name);
     const bool backup_may_lack_it = book_.service.first_look == ServiceRecord::Look::over &&
@@ -139,6 +139,8 @@ void TableWatch::end_proofs(const TableName& name, const TableRecord& before, co
                             routing::Side changed) {
     if ((is_changing_ && is_changing_(name)) || INJECT("control.trust_new_tables")) return;
     const auto at = static_cast<std::size_t>(changed);
+    // The writes to a table whose CREATE is pending are pending too.
+    if (before.identity[at].empty() && is_pending_(changed, name)) return;
     const auto* what = before.identity[at].empty() ? "created" : after.identity[at].empty() ? "dropped" : "changed";
     const auto why = fmt::format("{}.{} was {} on the {} without the other cluster", name.first, name.second, what,
                                  routing::to_string(changed));

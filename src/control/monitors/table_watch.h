@@ -15,9 +15,10 @@ class TableWatch {
   public:
     /// Whether a client's change of this table is in flight on both clusters. May be empty.
     using IsChanging = std::function<bool(const TableName&)>;
+    /// Whether that cluster still lacks a client's change of this table.
+    using IsPending = std::function<bool(routing::Side, const TableName&)>;
 
-    /// `is_pending` is the same for a change that a cluster still lacks.
-    TableWatch(Book& book, routing::TenantColumns columns, IsChanging is_changing, IsChanging is_pending)
+    TableWatch(Book& book, routing::TenantColumns columns, IsChanging is_changing, IsPending is_pending)
         : book_(book),
           columns_(std::move(columns)),
           is_changing_(std::move(is_changing)),
@@ -54,7 +55,7 @@ class TableWatch {
     Book& book_;
     const routing::TenantColumns columns_;
     const IsChanging is_changing_;
-    const IsChanging is_pending_;
+    const IsPending is_pending_;
     Schemas schemas_;
     std::set<TableName> contested_;
     std::vector<routing::ClosedTable> disputed_;

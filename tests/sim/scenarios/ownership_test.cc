@@ -141,6 +141,22 @@ TEST(SchemaCost, AChangeThatTimedOutCostsOnlyItsTable) {
     });
 }
 
+TEST(SchemaCost, ATableThatAClientCreatedInAnOutageCostsNoJob) {
+    Scenario::play({}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        scenario.begin("acme", Phase::shadow_sync);
+        const auto last_job = JobView::last_id(world.deployment).value();
+        scenario.set_links(Side::target, network::cut);
+        for (const auto& text : Words{kLedger, ledger_entry("acme", 1)}) ASSERT_EQ(answer_to(world, text), "");
+        const auto rows = answer_to(world, ledger_of("acme"));
+        scenario.set_links(Side::target, network::open);
+        await_in_step(scenario, "acme");
+        scenario.change_primary("acme");
+        EXPECT_EQ(JobView::last_id(world.deployment), last_job);
+        EXPECT_EQ(answer_to(world, ledger_of("acme")), rows);
+    });
+}
+
 TEST(EmptyState, ATenantThatHasMovedIsNotServedFromTheSource) {
     for (const auto& features : {Words{}, Words{"fleet"}}) {
         Scenario::play(features, [](Scenario& scenario) {
