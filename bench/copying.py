@@ -241,6 +241,11 @@ class Cluster:
         Cqlsh().ask(self.address, "CREATE KEYSPACE bench WITH replication = "
                                   f"{{'class': 'SimpleStrategy', 'replication_factor': {nodes}}}")
 
+    def flush(self) -> None:
+        for node in range(1, len(self.addresses) + 1):
+            run([str(ROOT / "tools" / "cluster"), "nodetool", "--node", str(node), self.name, "flush", "bench"],
+                f"nodetool flush on {self.name}")
+
     def down(self) -> None:
         subprocess.run([str(ROOT / "tools" / "cluster"), "down", self.name], check=False, capture_output=True)
 
@@ -305,6 +310,7 @@ def measure_clusters(args: argparse.Namespace, directory: Path, figures: Figures
         for shape in SHAPES:
             if shape.tenant is None and any(one.table == shape.table for one in shapes):
                 dsbulk.fill(source, shape, args.cluster_rows, directory)
+        old.flush()  # A user's rows are in files.
         copy_with_each(shapes[0])  # Does not count: the servers' JVMs compile each tool's requests.
         kinds = (figures.rates, figures.source_cpu, figures.partition_reads, figures.range_reads)
         for _ in range(args.runs):

@@ -172,6 +172,7 @@ def test_check_names_the_grants_that_are_missing(penumbra, guarded) -> None:
                           for right in ("MODIFY", "ALTER", "DROP", "CREATE")] + [
             "GRANT SELECT ON TABLE system_views.clients TO mover;", *cidr_rules,
             "GRANT CREATE ON ALL KEYSPACES TO mover;", "GRANT SELECT ON TABLE system_views.settings TO mover;",
+            "GRANT SELECT ON TABLE system_views.max_partition_size TO mover;",
             "GRANT SELECT ON TABLE system_views.gossip_info TO mover;"]
         for grant in grants:
             session.execute(grant)

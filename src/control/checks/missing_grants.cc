@@ -20,12 +20,13 @@ constexpr std::array<std::string_view, 4> kOnTables = {"SELECT", "MODIFY", "ALTE
 /// ScyllaDB lets every user read only system.local, system.peers and system_schema.
 constexpr auto kScyllaSystemTables = std::to_array<std::string_view>({"clients", "truncated", "versions"});
 
-/// They show guardrails, and which peers are in the ring. A schema lacks Cassandra's virtual tables, so `sign` is a
-/// table of `system` that came with the same release.
+/// They show guardrails, the size of partitions, and which peers are in the ring. A schema lacks Cassandra's virtual
+/// tables, so `sign` is a table of `system` that came with the same release.
 struct OptionalTable {
     std::string_view keyspace, table, sign;
 };
 constexpr auto kOptionalTables = std::to_array<OptionalTable>({{"system_views", "settings", "peers_v2"},
+                                                               {"system_views", "max_partition_size", "peers_v2"},
                                                                {"system_views", "gossip_info", "top_partitions"},
                                                                {"system", "config", "config"},
                                                                {"system", "cluster_status", "cluster_status"}});

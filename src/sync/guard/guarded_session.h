@@ -47,6 +47,7 @@ class GuardedSession {
     Task<Result<cql::SchemaPtr>> schema_anew() const { return session_->schema_anew(); }
     std::string release_version() const { return session_->release_version(); }
     bool is_scylla() const { return session_->is_scylla(); }
+    std::vector<cql::Token> ring() const { return session_->ring(); }
     cluster::Session::LocalReplicas local_replicas(std::string_view keyspace, cql::Token token) const {
         return session_->local_replicas(keyspace, token);
     }

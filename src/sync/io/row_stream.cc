@@ -10,6 +10,7 @@
 #include "base/capacities.h"
 #include "cql/types/elements.h"
 #include "cql/types/token.h"
+#include "sync/io/partition_sizes.h"
 
 namespace penumbra::sync {
 
@@ -87,12 +88,13 @@ RowStream::Piece RowStream::piece(const Piece* parent, TokenRange tokens, Bytes 
 /// coordinator asks each replica again for the end of each partition (ShortReadRowsProtection).
 bool RowStream::may_meet_large_rows(const Piece& piece) const {
     return piece.partition.empty() && piece.slice.is_whole() && !shape_->clustering().empty() &&
-           may_have_large_pages(from_->session(), *shape_);
+           !has_small_partitions_.value_or(false) && may_have_large_pages(from_->session(), *shape_);
 }
 
 RowStream RowStream::over_range(ShapePtr shape, Requester& from, ElementTimes times, const TokenRange& range,
                                 std::int32_t page_size, Filter filter) {
     RowStream stream(std::move(shape), from, times, page_size);
+    stream.range_ = range;
     stream.filters_on_server_ = filter == Filter::on_server && can_filter(from.session(), *stream.shape_);
     stream.pieces_.push_back(stream.piece(nullptr, range, {}, {}));
     return stream;
@@ -157,6 +159,10 @@ bool RowStream::needs_page() {
 }
 
 Task<Status> RowStream::read_page(std::int32_t max_rows) {
+    // A short range is not worth the question, and Cassandra 3 has no answer.
+    const auto is_long = std::cmp_greater(std::min(size_.rows(), max_rows), capacities().scan_rows_per_partition);
+    if (!has_small_partitions_ && is_long && may_meet_large_rows(pieces_.front()) && version_of(from_->session()) >= 4)
+        has_small_partitions_ = co_await has_small_partitions(from_, shape_, range_);
     const auto is_careful = may_meet_large_rows(pieces_.front());
     const auto at_once = is_careful ? static_cast<std::int32_t>(capacities().scan_rows_per_partition) : max_rows;
     page_bytes_ = 0;

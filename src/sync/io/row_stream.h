@@ -19,10 +19,10 @@ namespace penumbra::sync {
 /// The rows of the scope in one token range or partition of one cluster, page by page and in order, holding one page.
 ///
 /// A page is bounded by bytes, as well as rows can do that (PageSize). The rows of one partition are of one kind, and
-/// its neighbour's may be a thousand times as large. So a request for many partitions asks for few rows, and the rest
-/// of a partition that fills one is read by itself. What the replicas fail at, for its size or its tombstones, is read
-/// in smaller pieces: by tokens down to one partition, then by clustering columns. What is left of that, a row say, is
-/// passed over and in holes().
+/// its neighbour's may be a thousand times as large. So a request for many partitions asks for few rows unless they are
+/// known to be small, and the rest of a partition that fills one is read by itself. What the replicas fail at, for its
+/// size or its tombstones, is read in smaller pieces: by tokens down to one partition, then by clustering columns. What
+/// is left of that, a row say, is passed over and in holes().
 class RowStream {
   public:
     /// Where the rows of other tenants are dropped. The stream drops them itself if the server cannot, or refuses.
@@ -104,6 +104,8 @@ class RowStream {
     std::size_t page_bytes_ = 0;
     bool is_one_row_ = false;
     bool filters_on_server_ = false;
+    TokenRange range_;
+    std::optional<bool> has_small_partitions_;  ///< in `range_`; nothing until the cluster was asked
     std::deque<Piece> pieces_;
     std::vector<RowItem> rows_;
     std::size_t next_ = 0;

@@ -84,7 +84,8 @@ TEST_F(MissingGrants, GuardrailsAndTheRingAreNamedWhereTheServerShowsThem) {
     };
     EXPECT_THAT(on_server_with({}), IsEmpty()) << "Cassandra 3.11";
     EXPECT_THAT(on_server_with({{"system", "peers_v2"}}),
-                ElementsAre("GRANT SELECT ON TABLE system_views.settings TO svc"));
+                ElementsAre("GRANT SELECT ON TABLE system_views.settings TO svc",
+                            "GRANT SELECT ON TABLE system_views.max_partition_size TO svc"));
     EXPECT_THAT(on_server_with({{"system", "peers_v2"}, {"system", "top_partitions"}}),
                 ::testing::Contains("GRANT SELECT ON TABLE system_views.gossip_info TO svc"));
     EXPECT_THAT(

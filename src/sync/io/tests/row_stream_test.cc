@@ -8,6 +8,16 @@
 namespace penumbra::sync {
 namespace {
 
+/// A node's response from system_views.max_partition_size.
+Bytes largest_partition(std::int64_t mebibytes) {
+    cql::RowsBuilder rows("system_views", "max_partition_size");
+    rows.add_column("mebibytes", cql::scalar(cql::TypeKind::bigint));
+    rows.add(cql::encode_bigint(mebibytes));
+    Bytes frame;
+    cql::encode_rows(frame, {}, rows.view());
+    return frame;
+}
+
 class RowStreamTest : public testing::OnFakeTable {
   protected:
     using Key = std::pair<int, int>;
@@ -69,6 +79,24 @@ TEST_F(RowStreamTest, SmallPartitionsAreReadOnceAndWithoutALimitForEach) {
     EXPECT_EQ(read().size(), 2000U);
     EXPECT_LT(session.asked.size(), 40U);
     for (const auto& asked : session.asked) EXPECT_TRUE(asked.text.ends_with(" FROM ks.t")) << asked.text;
+}
+
+TEST_F(RowStreamTest, PagesAreWholeOnlyWhereAReplicaShowsSmallPartitions) {
+    for (int k = 0; k < 4000; ++k) table.row(k, 0);
+    session.replicas.nodes = {session.nodes[0], session.nodes[1]};
+    const auto largest_request = [&](Bytes statistics) {
+        session.reply = std::move(statistics);
+        session.asked.clear();
+        EXPECT_EQ(read().size(), 4000U);
+        return std::ranges::max(session.asked, {}, &testing::FakeSession::Asked::page_size).page_size;
+    };
+    EXPECT_EQ(largest_request(largest_partition(8)), 500);
+    EXPECT_EQ(session.sent_at.size(), 1U) << "questions";
+    EXPECT_EQ(largest_request(largest_partition(9)), 64);
+    EXPECT_EQ(largest_request(largest_partition(0)), 64) << "the table has no file";
+    EXPECT_EQ(largest_request({}), 64) << "the node does not tell";
+    session.replicas.nodes.clear();
+    EXPECT_EQ(largest_request(largest_partition(1)), 64) << "the ring is not known";
 }
 
 TEST_F(RowStreamTest, RowsBehindALongRunOfDeletedOnesAreRead) {

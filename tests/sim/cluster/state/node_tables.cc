@@ -114,6 +114,12 @@ Replica node_rows(const Table& table, const ClusterState& cluster, std::size_t n
         }
     } else if (table.name == "IndexInfo" || table.name == "built_views" || table.name == "view_build_status") {
         add_builds(rows, cluster);
+    } else if (table.name == "max_partition_size") {
+        for (const auto& one : cluster.catalog.user_tables()) {
+            rows.add({{"keyspace_name", encode_text(one->keyspace)},
+                      {"table_name", encode_text(one->name)},
+                      {"mebibytes", cql::encode_bigint(1)}});
+        }
     } else if (table.name == "clients") {
         for (const auto& [address, client] : cluster.nodes[node].clients)
             add_client(rows, address, client, cluster.options.has_passwords);

@@ -70,6 +70,8 @@ constexpr auto kTables = std::to_array<std::string_view>({
     "protocol_version int, ssl_enabled boolean, username text, PRIMARY KEY (address, port))",
     "system_views.gossip_info (address inet, port int, status text, status_with_port text, "
     "PRIMARY KEY (address, port))",
+    "system_views.max_partition_size (keyspace_name text, table_name text, mebibytes bigint, "
+    "PRIMARY KEY ((keyspace_name, table_name)))",
     "system_views.settings (name text PRIMARY KEY, value text)",
     "system_virtual_schema.keyspaces (keyspace_name text PRIMARY KEY)",
     "system_virtual_schema.tables (keyspace_name text, table_name text, comment text, "
