@@ -138,6 +138,36 @@ def test_a_repair_keeps_writes_that_have_not_reached_the_leaders_data_centre(sit
     assert [rows(sites.target, SELECT, (key,)) for key in (2, 3)] == [[(1,)], [(1,)]]
 
 
+def server_reads(session: Session, keyspace: str) -> list[int]:
+    """Of the session's node so far: its reads of single partitions of the table `t`, and of ranges."""
+    counted = "SELECT count FROM system_views.local_{}_latency WHERE keyspace_name = %s AND table_name = 't'"
+    return [session.execute(counted.format(kind), (keyspace,)).one()[0] for kind in ("read", "scan")]
+
+
+@pytest.mark.parametrize(("kind", "value"), [("text", "'pen'"), ("set<int>", "{1, 2, 3}")])
+def test_a_copy_and_a_verify_read_each_row_once(sites: Sites, nodes: dict[str, CassandraCluster], kind: str,
+                                                value: str) -> None:
+    name, leader = "once_" + uuid.uuid4().hex[:12], sites.proxies["east"]
+    for session, settings in ((sites.source, replication(*NODES)), (sites.target, replication("datacenter1"))):
+        session.execute(f"CREATE KEYSPACE {name} WITH replication = {settings}", timeout=120)
+        session.execute(f"CREATE TABLE {name}.t (id int, line int, v {kind}, PRIMARY KEY (id, line))", timeout=120)
+    insert = sites.source.prepare(f"INSERT INTO {name}.t (id, line, v) VALUES (?, 1, {value})")
+    insert.consistency_level = ConsistencyLevel.ALL
+    execute_concurrent_with_args(sites.source, insert, [(key,) for key in range(RING_ROWS)])
+    leader.cli("migration", "create", name, "--table", f"{name}.*")
+    leader.cli("run", name, "--until", "shadow_sync", "--wait")
+    leader.cli("verify", name)
+    with support.connect(nodes["east"].contact_point).cluster as east:
+        reads = {"east": server_reads(east.connect(), name), "west": server_reads(sites.source, name)}
+    leader.cli("cancel", name, "--force", "--reason", "the test has ended")
+    assert rows(sites.target, f"SELECT count(*) FROM {name}.t") == [(RING_ROWS,)]
+    sites.target.execute(f"DROP KEYSPACE {name}", timeout=120)
+    # The west has writers, so a scan reads a quorum of each data centre. A request has at least 64 rows.
+    for partitions, ranges in reads.values():
+        assert partitions < RING_ROWS / 100, reads
+        assert 0 < ranges < RING_ROWS / 10, reads
+
+
 @dataclass
 class Standby:
     """A migration in `target_primary`, whose shadow can lose the rows of 1 % of the ring."""
