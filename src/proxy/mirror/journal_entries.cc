@@ -178,15 +178,16 @@ void JournalEntries::add_hidden_writes(Entries& entries, sync::ElementTimes elem
 
 std::vector<Bytes> JournalEntries::listed_partitions(const Piece& piece, const PlanPart& part) {
     std::vector<Bytes> partitions;
-    // Each scope gets all entries, so several would get the partitions of all the others.
-    if (part.key_lists.empty() || request_.scopes.size() > 1 || listed_ >= kMostCombinations ||
-        INJECT("proxy.resync_table_for_list"))
+    if (part.key_lists.empty() || listed_ >= kMostCombinations || INJECT("proxy.resync_table_for_list"))
         return partitions;
     for_each_combination(part.key_lists, piece.values, [&](std::span<const BytesView> key) {
         // No cluster has a row with a key that is too long or empty.
         if (Bytes one; cql::append_partition_key(key, one) && !one.empty()) partitions.push_back(std::move(one));
     });
-    listed_ += partitions.size();
+    // Each scope gets all entries, and passes over the partitions of the others.
+    const auto entries = partitions.size() * request_.scopes.size();
+    if (entries > kMostCombinations) return {};
+    listed_ += entries;
     return partitions;
 }
 

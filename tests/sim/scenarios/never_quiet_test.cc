@@ -234,6 +234,20 @@ TEST(NeverQuiet, WritesToSeveralPartitionsThatAlwaysTimeOutAllowASwitch) {
     }
 }
 
+TEST(NeverQuiet, ATimedOutWriteToSeveralMigrationsAllowsASwitch) {
+    Scenario::play({}, [](Scenario& scenario) {
+        BusyTenant tenant(scenario);
+        scenario.begin("birch", Phase::shadow_sync);
+        const std::string rows = " WHERE tenant_id IN ('acme', 'birch') AND id = 1";
+        tenant.source().time_out_writes(1, Nanos(0));
+        ASSERT_FALSE(tenant.send("UPDATE shop.feeds SET events = events + [1]" + rows));
+        Scenario::await("the resyncs", Seconds(20), [&] { return tenant.pending() == 0; });
+        tenant.switch_quickly();
+        EXPECT_EQ(tenant.read(kEvents), "([1])");
+        tenant.expect_equal_in_the_end("SELECT * FROM shop.feeds");
+    });
+}
+
 /// The target is the primary of birch, so the journal has to complete this batch.
 std::string batch_with_birch(Scenario& scenario, const std::string& of_acme) {
     scenario.begin("birch", Phase::target_primary);
