@@ -1,5 +1,9 @@
 #include "sim/cluster/state/node_tables.h"
 
+#include <tuple>
+
+#include <boost/container_hash/hash.hpp>
+
 #include "cql/types/scalars.h"
 #include "sim/cluster/auth/auth_tables.h"
 #include "sim/store/data/elements.h"
@@ -116,9 +120,11 @@ Replica node_rows(const Table& table, const ClusterState& cluster, std::size_t n
         add_builds(rows, cluster);
     } else if (table.name == "max_partition_size") {
         for (const auto& one : cluster.catalog.user_tables()) {
+            // Half of the tables claim a large partition, so that rounds reach both ways of reading.
+            const bool is_large = boost::hash_value(std::tie(one->name, one->id.bytes)) % 2 == 1;
             rows.add({{"keyspace_name", encode_text(one->keyspace)},
                       {"table_name", encode_text(one->name)},
-                      {"mebibytes", cql::encode_bigint(1)}});
+                      {"mebibytes", cql::encode_bigint(is_large ? 64 : 1)}});
         }
     } else if (table.name == "clients") {
         for (const auto& [address, client] : cluster.nodes[node].clients)
