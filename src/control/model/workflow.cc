@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "base/enum_names.h"
+#include "base/inject.h"
 
 namespace penumbra::control {
 
@@ -219,6 +220,34 @@ GateResult check_in_step(const Move& move, const Facts& facts) {
                   fmt::format("the {} has every acknowledged write, apart from pending ones", cluster));
 }
 
+GateResult check_journal(const Move& move, const Facts& facts, std::string_view creditor) {
+    constexpr auto gate = MoveGate::journal_drained;
+    const auto& health = facts.health;
+    if (move.ends_shadowing() && facts.has_failed_over && health.is_in_doubt && health.sync == SyncState::unknown)
+        return result(gate, false,
+                      fmt::format("the {} may lack writes since the failover: {}", creditor, health.unknown_reason));
+    // The shadow may have the only copy of writes that the primary has lost.
+    const bool gives_up_only_copy = move.ends_shadowing() && !move.changes_primary() && health.is_primary_suspect &&
+                                    health.is_whole && !INJECT("control.cancel_only_copy");
+    const bool passed = facts.owed.entries <= facts.owed_allowed;
+    if ((!passed || gives_up_only_copy) && health.divergence.total() > 0) return lost_writes(gate, move, facts);
+    if (gives_up_only_copy)
+        return result(gate, false,
+                      fmt::format("the {} may have lost writes: {}; `penumbra verify --in-doubt` compares the clusters",
+                                  creditor, health.unknown_reason));
+    if (passed && facts.uncertain_for && move.changes_primary()) {
+        const auto left = std::max(std::chrono::ceil<Seconds>(*facts.uncertain_for), Seconds(1));
+        return result(gate, false,
+                      fmt::format("an unacknowledged write may still be applied; its rows are compared again in {} s",
+                                  left.count()));
+    }
+    if (facts.owed.entries == 0) return result(gate, true, fmt::format("nothing is pending for the {}", creditor));
+    return result(gate, passed,
+                  fmt::format("{} writes pending for the {}{}", facts.owed.entries, creditor,
+                              passed ? ", few enough to replay during the switch"
+                                     : fmt::format(", and the limit for a switch is {}", facts.owed_allowed)));
+}
+
 GateResult check_verify(const Facts& facts) {
     const auto& verify = facts.verify;
     const auto when = verify.finished_at ? to_iso(*verify.finished_at) : std::string("an unknown time");
@@ -294,28 +323,8 @@ GateResult check(MoveGate gate, const Move& move, const Facts& facts) {
             return result(gate, false, "unknown");
         case MoveGate::verified:
             return facts.health.divergence.total() > 0 ? lost_writes(gate, move, facts) : check_verify(facts);
-        case MoveGate::journal_drained: {
-            if (move.ends_shadowing() && facts.has_failed_over && facts.health.is_in_doubt &&
-                facts.health.sync == SyncState::unknown)
-                return result(gate, false,
-                              fmt::format("the {} may lack writes since the failover: {}", creditor,
-                                          facts.health.unknown_reason));
-            const bool passed = facts.owed.entries <= facts.owed_allowed;
-            if (!passed && facts.health.divergence.total() > 0) return lost_writes(gate, move, facts);
-            if (passed && facts.uncertain_for && move.changes_primary()) {
-                const auto left = std::max(std::chrono::ceil<Seconds>(*facts.uncertain_for), Seconds(1));
-                return result(
-                    gate, false,
-                    fmt::format("an unacknowledged write may still be applied; its rows are compared again in {} s",
-                                left.count()));
-            }
-            if (facts.owed.entries == 0)
-                return result(gate, true, fmt::format("nothing is pending for the {}", creditor));
-            return result(gate, passed,
-                          fmt::format("{} writes pending for the {}{}", facts.owed.entries, creditor,
-                                      passed ? ", few enough to replay during the switch"
-                                             : fmt::format(", and the limit for a switch is {}", facts.owed_allowed)));
-        }
+        case MoveGate::journal_drained:
+            return check_journal(move, facts, creditor);
         case MoveGate::nothing_set_aside:
             if (facts.owed.set_aside == 0)
                 return result(gate, true, fmt::format("the {} rejected no writes", creditor));

@@ -145,6 +145,19 @@ TEST(LostWrites, TheAdvisedFailoverKeepsThem) {
     });
 }
 
+TEST(LostWrites, ACancelWaitsForTheChoice) {
+    Scenario::play({}, [](Scenario& scenario) {
+        Standby standby(scenario);
+        lose_writes_of_each_kind(standby);
+        standby.await_choice();
+        const auto refused = scenario.world().command({"cancel", "acme"});
+        ASSERT_FALSE(refused.succeeded());
+        EXPECT_THAT(refused.output + refused.errors, HasSubstr("penumbra failover acme --to target"));
+        standby.run("other_command");
+        succeed(scenario.world(), {"cancel", "acme"});
+    });
+}
+
 TEST(LostWrites, UndoTakesBackTheirDiscarding) {
     Scenario::play({}, [](Scenario& scenario) {
         Standby standby(scenario);
