@@ -13,6 +13,8 @@ namespace {
 static_assert(sizeof(Entry) + 4 * sizeof(void*) <= kMemoryPerOwed);
 
 constexpr std::size_t kMinShare = 32;
+/// The untagged entries of an uncounted stream leave most of its window to the tagged ones.
+constexpr std::size_t kUntaggedDivisor = 8;
 
 std::uint64_t bytes_when_moved(const Entry& entry, const SetAside& why) {
     return record_bytes(entry.at.length + (entry.is_moved ? 0 : kMovedPrefixBytes + why.reason.size()));
@@ -49,11 +51,12 @@ Entry* Entries::find(EntryId id) {
     return found == by_id_.end() ? nullptr : &found->second;
 }
 
-std::size_t Entries::share(std::uint8_t stream) const {
+std::size_t Entries::share(std::uint8_t stream, const SpillQueue& queue) const {
     const auto& of = streams[stream];
     const auto window = stream < counted_streams_ ? window_ : uncounted_window_;
-    const auto part = stream < counted_streams_ ? window / std::max<std::size_t>(of.active_queues, 1)
-                                                : window - std::min(window, of.offered.size());
+    auto part = window / std::max<std::size_t>(of.active_queues, 1);
+    if (stream >= counted_streams_)
+        part = queue.is_tagged ? window - std::min(window, of.offered.size()) : part / kUntaggedDivisor;
     return std::max(std::clamp<std::size_t>(window, 1, kMinShare), part);
 }
 
@@ -86,7 +89,8 @@ void Entries::update(const Ledger& ledger, SpillQueue& queue) {
             stream.spilled_queues.erase(&queue);
         }
     }
-    if (queue.is_listed && !stream.can_load && queue.resident <= share(ledger.stream) / 2) stream.can_load = true;
+    if (queue.is_listed && !stream.can_load && queue.resident <= share(ledger.stream, queue) / 2)
+        stream.can_load = true;
 }
 
 void Entries::check_drained(Segment& segment) {
@@ -125,7 +129,7 @@ void Entries::count_added(const NewEntry& added) {
 bool Entries::must_spill(const Ledger& ledger, EntryId id, Tags tags) const {
     const auto& queue = ledger.queues[tags != 0];
     if ((tags & resident_tags_) != 0 || id < queue.floor) return false;
-    return !queue.runs.empty() || queue.resident >= share(ledger.stream);
+    return !queue.runs.empty() || queue.resident >= share(ledger.stream, queue);
 }
 
 void Entries::add_released(const NewEntry& added) {

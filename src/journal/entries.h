@@ -33,8 +33,8 @@ class Entries {
     Ledger* find_ledger(std::uint8_t stream, std::uint32_t scope);
     /// Null for a spilled entry.
     Entry* find(EntryId id);
-    /// The number of entries that one queue of the stream may keep in memory.
-    std::size_t share(std::uint8_t stream) const;
+    /// The number of entries that this queue of the stream may keep in memory.
+    std::size_t share(std::uint8_t stream, const SpillQueue& queue) const;
 
     /// An append is accepted. Needs no mutex.
     void accept(Ledger& ledger, std::uint64_t count = 1);

@@ -20,11 +20,10 @@ struct ReadPosition {
 std::optional<ReadPosition> next_to_load(Entries& entries, std::uint8_t number, SteadyTime now) {
     auto& stream = entries.streams[number];
     const auto key = [](const SpillRun& run) { return std::pair(run.segment->header.id, run.offset); };
-    const auto half = entries.share(number) / 2;
     const SpillRun* lowest = nullptr;
     auto again_at = SteadyTime::max();
     for (const auto* queue : stream.spilled_queues) {
-        if (queue->resident > half) continue;
+        if (queue->resident > entries.share(number, *queue) / 2) continue;
         if (now < queue->paused_until) {
             again_at = std::min(again_at, queue->paused_until);
         } else if (!lowest || key(queue->runs.front()) < key(*lowest)) {
@@ -79,7 +78,7 @@ class Admission {
             run.appended_at = record.header.appended_at;
             const bool is_duplicate = entries_.find(id) != nullptr;
             if (is_duplicate) duplicate_at = offset;
-            if (is_duplicate || queue.resident >= entries_.share(stream_)) {
+            if (is_duplicate || queue.resident >= entries_.share(stream_, queue)) {
                 stopped_.insert(&queue);
                 return;
             }

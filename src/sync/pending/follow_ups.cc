@@ -18,16 +18,19 @@ FollowUpTerms FollowUps::terms(Nanos longer) const {
 }
 
 std::optional<FollowUpTerms> FollowUps::expiry_terms(routing::Side shadow, routing::ScopeId scope) const {
+    if (journal_.bytes_on_disk() >= max_journal_bytes_) {
+        count_exceeded(Capacity::journal_bytes);
+        return std::nullopt;
+    }
     const auto stream = follow_up_stream(shadow);
     const auto most =
         INJECT("sync.fill_follow_ups_with_ttls") ? SIZE_MAX : std::max<std::size_t>(capacities().follow_ups / 4, 1);
-    if (journal_.bytes_on_disk() >= max_journal_bytes_ || journal_.owed_of(stream, scope.value()).entries >= most ||
-        journal_.offered_since(stream, UINT64_MAX).released >= most) {
-        count_exceeded(Capacity::follow_ups);
-        return std::nullopt;
-    }
     auto once = terms();
     once.give_up_at = once.not_before;
+    // Past their part of the memory, they may spill, and nothing waits for them.
+    once.awaits_replica = journal_.owed_of(stream, scope.value()).entries >= most ||
+                          journal_.offered_since(stream, UINT64_MAX).released >= most;
+    if (once.awaits_replica && INJECT("sync.drop_expiry_past_capacity")) return std::nullopt;
     return once;
 }
 

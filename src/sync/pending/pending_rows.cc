@@ -27,7 +27,7 @@ Drift drift_of_item(const Item& item) {
             !item.is_statement() && item.rows.front().first_read && cql::is_serial(*item.rows.front().first_read);
         return is_conditional ? Drift::shadow_behind : Drift::either_behind;
     }
-    if (!item.has(tag::kCompares)) return Drift::shadow_behind;
+    if (!item.has(tag::kCompares) && item.kind != Item::Kind::follow_up) return Drift::shadow_behind;
     return item.has(tag::kEffect) && !item.has(tag::kReordered) ? Drift::either_behind : Drift::form;
 }
 

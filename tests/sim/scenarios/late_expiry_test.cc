@@ -18,15 +18,15 @@ using routing::Side;
 constexpr Seconds kSessionTtl{90}, kFreeze{20};
 const std::string kNewSession = "INSERT INTO shop.sessions (tenant_id, v, s) VALUES ('acme', 1, {1}) USING TTL 90";
 
-void stand_by_with_sessions(Scenario& scenario) {
+void stand_by_with_sessions(Scenario& scenario, Words flags = {}) {
     auto& deployment = scenario.deployment();
     for (const auto side : routing::kSides)
         scenario.world().site(side).execute(
             "CREATE TABLE shop.sessions (tenant_id text PRIMARY KEY, v int, s set<int>)");
     ASSERT_TRUE(deployment.stop(deployment.proxies().front()));
     // A sample of this small table would find the difference too.
-    deployment.launch(deployment.proxies().front(),
-                      {"--collection-ttl", "shop.sessions=row", "--verify.sample-period", "0s"});
+    flags.insert(flags.end(), {"--collection-ttl", "shop.sessions=row", "--verify.sample-period", "0s"});
+    deployment.launch(deployment.proxies().front(), flags);
     std::this_thread::sleep_for(Seconds(4));
     scenario.begin("acme", Phase::shadow_sync);
     std::this_thread::sleep_for(Seconds(60));
@@ -103,7 +103,7 @@ TEST(LateExpiry, ManyTimeoutsWithATtlDelayNoSwitch) {
         auto values = capacities();
         values.follow_ups = 8;
         set_capacities(values);
-        stand_by_with_sessions(scenario);
+        stand_by_with_sessions(scenario, {"--late-writes", "60s"});
         scenario.world().site(Side::target).cluster().time_out_writes_with("/* slow */", std::nullopt);
         std::vector<std::future<bool>> writes(40);
         for (auto& write : writes) {
@@ -116,10 +116,12 @@ TEST(LateExpiry, ManyTimeoutsWithATtlDelayNoSwitch) {
         for (auto& write : writes) ASSERT_TRUE(write.get());
         std::this_thread::sleep_for(Seconds(2));
         scenario.world().site(Side::target).cluster().time_out_writes_with("", std::nullopt);
-        // TTLs get a quarter of the follow-ups, and the metric counts the other writes.
-        EXPECT_EQ(scenario.metric("penumbra_capacity_exceeded_total{capacity=\"follow_ups\"}"),
-                  writes.size() - values.follow_ups / 4);
-        scenario.change_primary("acme");
+        // Memory has a quarter of the capacity that a switch resyncs, and one share of the others. The rest has
+        // spilled.
+        EXPECT_GE(scenario.metric("penumbra_capacity_exceeded_total{capacity=\"follow_ups\"}"),
+                  writes.size() - values.follow_ups / 4 - values.follow_ups);
+        Scenario::await("the replay", Seconds(20), [&] { return scenario.migration("acme").pending == 0; });
+        succeed(scenario.world(), {"switch", "acme", "--to", "target_primary"});
     });
 }
 
