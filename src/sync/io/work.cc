@@ -1,5 +1,7 @@
 #include "sync/io/work.h"
 
+#include <algorithm>
+
 #include <fmt/format.h>
 
 #include "base/inject.h"
@@ -99,7 +101,8 @@ Task<Status> Work::await_readers(ShapePtr shape, TokenRange tokens) {
 }
 
 /// Waits for the writes that are pending now, for as long as the replay advances. The rows of spilled entries are not
-/// known, so they would count as differences. A write that stays the oldest for a request's timeout does count.
+/// known, so they would count as differences. A job waits without limit for the statements of `rows`, as it does for
+/// any outage: a write at ALL stays pending while one replica is down, and a read at a quorum would report its row.
 Task<void> Work::owed_paid(std::vector<OwedResync> rows) {
     if (!options.oldest_owed || !options.replayed) co_return;
     const auto mark = wall_micros();
@@ -109,6 +112,9 @@ Task<void> Work::owed_paid(std::vector<OwedResync> rows) {
     const auto is_awaited = [&](const OwedResync& row) {
         return options.has_unsent && holds_back(row) ? options.has_unsent(row, mark) : options.has_pending(row, mark);
     };
+    const auto is_unsent = [&](const OwedResync& row) { return options.has_unsent(row, mark); };
+    const bool awaits_statements = is_job() && options.has_unsent && !INJECT("sync.report_unsent_write");
+    WaitNote::Wait wait(options.note);
     for (std::int64_t reached = 0; !stop.requested();) {
         const auto seen = options.replayed->version();
         const auto oldest = options.oldest_owed();
@@ -117,7 +123,12 @@ Task<void> Work::owed_paid(std::vector<OwedResync> rows) {
         if (is_for_rows && rows.empty()) co_return;
         if (oldest > reached) by = soon();
         reached = std::max(reached, oldest);
-        if (by.passed(Shard::here().clock().now())) co_return;
+        if (by.passed(Shard::here().clock().now())) {
+            if (!awaits_statements || std::ranges::none_of(rows, is_unsent)) co_return;
+            wait.say(fmt::format("the {} does not accept the pending writes of some rows",
+                                 routing::to_string(routing::other(pair.primary))));
+            by = soon();
+        }
         co_await options.replayed->wait(seen, by, &stop);
     }
 }
