@@ -37,11 +37,14 @@ bool is_in_partition_key(const cql::ColumnDef* column) {
     return column != nullptr && column->kind == cql::ColumnKind::partition_key;
 }
 
-std::optional<std::int64_t> last_write(const RowOutline& outline) {
-    return std::ranges::max(outline.written);
+std::int64_t first_write(const RowOutline& outline) {
+    std::int64_t first = INT64_MAX;
+    for (const auto written : outline.written) first = std::min(first, written.value_or(INT64_MAX));
+    return first;
 }
 
-/// A replica that has lost its rows gets those back that clients keep writing. The partition's other end may be older.
+/// A replica that has lost its rows gets those cells back that clients keep writing. The partition's other end may be
+/// older.
 Task<void> prefer_older_end(SampleReader* reader, ShapePtr shape, const OutlineQueries* queries, PickedRow* row) {
     if (shape->clustering().empty() || INJECT("sync.sample_rewritten_rows")) co_return;
     const auto partition = row->outline.key.partition;
@@ -53,7 +56,7 @@ Task<void> prefer_older_end(SampleReader* reader, ShapePtr shape, const OutlineQ
     if (!decoded) co_return;
     const auto& last = decoded.value();
     if (last && last->has_times() && !last->expires_soon && last->tenant == row->outline.tenant &&
-        last_write(*last) < last_write(row->outline))
+        first_write(*last) < first_write(row->outline))
         row->outline = *last;
 }
 
@@ -279,7 +282,7 @@ Task<Status> RowPicker::add_row(const Partitions::value_type* partition, std::ve
         if (!is_sampled(route, outline->key.token)) continue;
         if (outline->expires_soon) break;
         PickedRow row{std::move(*outline), side, route};
-        if (row.outline.has_times() && last_write(row.outline) > pass_.scopes.at(route.scope).shadow_since)
+        if (row.outline.has_times() && first_write(row.outline) > pass_.scopes.at(route.scope).shadow_since)
             co_await prefer_older_end(&reader_, shape_, &queries_, &row);
         into->push_back(std::move(row));
         break;
