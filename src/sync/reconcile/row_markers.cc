@@ -21,6 +21,16 @@ namespace {
 constexpr std::int64_t kStillMoving = 10'000'000;
 /// Both clusters are emptied one after the other when clients say TRUNCATE.
 constexpr std::int64_t kOneTruncate = 60'000;  // ms
+constexpr std::size_t kLastAttempt = marker_times(0).size() - 1;
+
+/// Returns whether a deletion may have the timestamp at which shadowing began. A job waits for that: the row may be
+/// left from an earlier move, and a switch may follow the verify at once.
+Task<bool> outwait_guesses(Work* work) {
+    const auto left = [work] { return Micros(work->pair.unknown_timestamp + kStillMoving - work->wall_micros()); };
+    if (left() > Micros(0) && work->is_job() && !INJECT("sync.verify_leaves_young_guess"))
+        co_await sleep(std::min(left(), Micros(kStillMoving)), &work->stop);
+    co_return left() <= Micros(0);
+}
 
 bool is_bare(const std::optional<RowImage>& row) {
     return row && row->cells.empty() && row->wholes.empty();
@@ -204,14 +214,14 @@ Task<Result<RowMarkers::Ends>> RowMarkers::end(ShapePtr shape, std::vector<RowKe
     on_ = on;
     Ends ends;
     bool is_saved = false;
-    const bool reaches_every_guess = work_.wall_micros() - kStillMoving >= work_.pair.unknown_timestamp;
+    bool reaches_every_guess = true;
     // A row that survives a deletion may have been inserted again, so each timestamp needs new evidence.
-    for (std::size_t attempt = 0; attempt < marker_times(0).size(); ++attempt) {
+    for (std::size_t attempt = 0; attempt <= kLastAttempt && !keys.empty(); ++attempt) {
+        if (attempt == kLastAttempt) reaches_every_guess = co_await outwait_guesses(&work_);
         for (const auto& key : keys) {
             if (const auto at = deletion_time(*shape, key, attempt); at > work_.pair.unknown_timestamp)
                 work_.raise_floor(key, at);
         }
-        if (keys.empty()) break;
         AWAIT_OK(await_writes(shape, &keys, &ends));
         const auto read_at = work_.wall_micros();
         AWAIT_OK(confirm_absence(shape, &keys, &ends));
@@ -318,6 +328,7 @@ Task<Status> RowMarkers::delete_at(ShapePtr shape, WritePurpose purpose, std::si
     auto writes = std::make_shared<std::vector<KeyedWrite>>();
     for (const auto& key : *keys) {
         const auto at = deletion_time(*shape, key, attempt);
+        if (attempt == kLastAttempt) work_.options.evidence.floors->add_stray(on_, key.token, at, work_.wall_micros());
         writes->push_back({shape, key, plan_row_delete(*shape, key, at)});
     }
     const auto refused_before = work_.report.refused;

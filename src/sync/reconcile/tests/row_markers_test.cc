@@ -216,6 +216,22 @@ TEST_F(RowMarkersTest, AResyncEndsOnlyAKnownGuess) {
     EXPECT_FALSE(on_source.is_there() || on_target.is_there());
 }
 
+TEST_F(RowMarkersTest, AnEndAtALateTimestampIsAStray) {
+    const auto has_stray = [this] {
+        std::int64_t now = 0;
+        loop.on([&now] { now = Shard::here().clock().wall_micros(); });
+        return options.evidence.floors->is_below_stray(routing::Side::target, key.token, now - 20'000'000, now);
+    };
+    on_target.marker = 1;
+    examine(routing::Side::source, Fix::report);
+    EXPECT_FALSE(on_target.is_there() || has_stray());
+
+    on_target.marker = kShadowed;
+    examine(routing::Side::source, Fix::report);
+    EXPECT_FALSE(on_target.is_there());
+    EXPECT_TRUE(has_stray()) << "the tombstone would hide the INSERT of a client whose clock is 20 s behind";
+}
+
 TEST_F(RowMarkersTest, ACopyOverwritesAPreloadedMarker) {
     options.is_preloaded = true;
     on_target.marker = kShadowed - 5;
