@@ -68,7 +68,9 @@ void ShadowWrite::begin() {
         mirroring = std::max(mirroring, Mirroring::once);
     shard_.stats().journal_demand += estimate_journal_size(request_, shard_.options().durability);
     if (mirroring == Mirroring::exact) [[likely]] {
-        state_.follows_primary = !is_authorized() || deletes_copied_rows();
+        // No read shows the TTL of a row marker, so a resync could not take back an INSERT that the primary refuses.
+        const bool is_hidden = request_.traits.inserts_key_only && !INJECT("proxy.shadow_refused_marker");
+        state_.follows_primary = !is_authorized() || deletes_copied_rows() || is_hidden;
         return;
     }
     state_.compares_lists = adds_to_lists(request_, nullptr) && (is_old || !overwrites_lists_only());
