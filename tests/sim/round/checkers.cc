@@ -266,7 +266,10 @@ void Checkers::check_times(const Partition& partition) {
         world_.history.count("times of cells judged");
         const auto [ttl, timestamp] = found->second;
         const bool has_same_life = (ttl == 0) == (times.first == 0) && std::abs(ttl - times.first) <= kTtlTolerance;
-        if (has_same_life && (has_own_timestamps || timestamp == times.second)) continue;
+        // A failover dates an overwrite of lists one microsecond later, to remove the elements of a first attempt.
+        const int promotion =
+            columns == Columns::collections && world_.features.has(Feature::automatic_failover) ? 1 : 0;
+        if (has_same_life && (has_own_timestamps || std::abs(timestamp - times.second) <= promotion)) continue;
         const auto text = fmt::format("row {} has TTL {} and timestamp {} on the source, but {} and {} on the target",
                                       row, times.first, times.second, ttl, timestamp);
         world_.history.violate({"false_in_step", text, partition.name()});
