@@ -94,7 +94,9 @@ bool PendingEntries::append_intents() {
     JournalEntries builder(request_, unsent, Shard::here().clock(), shard_.scratch());
     const auto entries = builder.resyncs();
     progress_.intents_in_flight = entries.size() * scopes.size();
-    encode_early_footprint(request_, head_);
+    // A crash brings back the intents of acknowledged writes too. They must not explain writes that a primary has lost.
+    head_.clear();
+    if (!INJECT("proxy.intent_explains_loss")) sync::Footprint{0, 0, false}.append_to(head_);
     for (const auto scope : scopes) {
         for (const auto& entry : entries) {
             shard_.context().journal->append(

@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 #include <gmock/gmock.h>
 
+#include "base/capacities.h"
 #include "cli/text/json_view.h"
 #include "sim/os/network.h"
 #include "sim/os/simulation.h"
@@ -207,6 +208,28 @@ TEST(LostWrites, APendingResyncWaitsForTheCheckOfTheNodes) {
         const auto rows = standby.rows_on(Side::target);
         EXPECT_THAT(rows, ::testing::AllOf(HasSubstr("42"), HasSubstr("43")));
         standby.expect_on_both(rows);
+    });
+}
+
+/// The verify cannot see the rows of spilled entries, so it takes every difference for theirs.
+TEST(LostWrites, TheResyncOfASpilledEntrySavesThem) {
+    Scenario::play({}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        ASSERT_TRUE(world.deployment.stop(world.deployment.proxies().front()));
+        set_capacities({.pending_window = 2});
+        world.deployment.start_all();
+        std::this_thread::sleep_for(Seconds(3));
+        Standby standby(scenario);
+        standby.write({update("feeds", "n = 4242", 1)});
+        scenario.set_links(Side::target, network::cut);
+        for (const int id : {2, 3, 4, 5, 2, 3, 4, 5, 1})
+            standby.write({update("feeds", "tags = tags + {43}", id, "IF EXISTS")});
+        standby.kill(Side::source, Seconds(10));
+        scenario.set_links(Side::target, network::open);
+        world.site(Side::source).start();
+        standby.expect_on_both(standby.rows_on(Side::source));
+        succeed(world, {"undo", "restore", "acme", "--all"});
+        EXPECT_THAT(standby.rows_on(Side::source), HasSubstr("4242"));
     });
 }
 
