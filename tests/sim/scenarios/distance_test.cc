@@ -86,7 +86,8 @@ TEST_P(Distance, ATenantMovesThereAndBackWhileItWrites) {
         std::jthread writer([&](const std::stop_token& stop) {
             while (!stop.stop_requested()) scenario.write("acme");
         });
-        run_command(scenario.world(), {"run", "acme", "--until", "shadow_sync"});
+        // The writer keeps every row moving, so the verify has to read them again and again.
+        EXPECT_TRUE(scenario.world().command({"run", "acme", "--until", "shadow_sync"}, Seconds(60)).succeeded());
         run_command(scenario.world(), {"verify", "acme"});
         scenario.change_primary("acme");
         scenario.change_primary("acme");
