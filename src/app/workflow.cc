@@ -6,6 +6,7 @@
 #include "member/leased_session.h"
 #include "schema/schema_there.h"
 #include "sync/pending/effect.h"
+#include "sync/sample/rejected_rows.h"
 
 namespace penumbra::app {
 
@@ -335,7 +336,10 @@ void Workflow::create_sampler() {
         return scope && coordinator_->may_sample(id, *scope) ? scope : std::nullopt;
     };
     context.router = [this] { return with_.proxy.router(); };
-    context.ask_journal = std::bind_front(control::ask_journal, std::cref(with_.owed));
+    context.ask_journal = [this](routing::ScopeId id, routing::Side shadow, sync::WorkOptions& work) {
+        control::ask_journal(with_.owed, id, shadow, work);
+        sync::leave_out_rejected(*context_.journal, shadow, id, work);
+    };
     context.found = std::bind_front(&Workflow::note, this);
     context.round_trip = [this] {
         return std::max(context_.cluster(routing::Side::source).round_trip(),

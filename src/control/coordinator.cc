@@ -9,6 +9,7 @@
 #include "control/model/overlaps.h"
 #include "control/model/refusals.h"
 #include "control/state_metrics.h"
+#include "sync/sample/rejected_rows.h"
 
 namespace penumbra::control {
 
@@ -192,9 +193,11 @@ void Coordinator::follow_proof(routing::ScopeId scope) {
 }
 
 bool Coordinator::may_sample(routing::ScopeId id, const sync::ReplayScope& scope) const {
+    // The sampler leaves out the partitions of a few rejected writes, which may wait for an operator for days.
+    const auto most_rejected = INJECT("control.no_sample_after_rejection") ? 0 : sync::kMaxRejectedInSample;
     return id != routing::kDefaultScope && (!surroundings_.others || surroundings_.others->may_resync(id)) &&
            !replay_scopes_.is_failing_over(id) &&
-           surroundings_.owed.of(routing::other(scope.primary), id).set_aside == 0;
+           surroundings_.owed.of(routing::other(scope.primary), id).set_aside <= most_rejected;
 }
 
 std::optional<sync::ReplayScope> Coordinator::auditable_scope(routing::ScopeId scope) const {

@@ -101,6 +101,21 @@ TEST(Sample, ATruncatedShadowLosesItsProofAndWaitsForTheOperator) {
     });
 }
 
+TEST(Sample, ARejectedWriteHidesOnlyItsOwnPartition) {
+    Scenario::play({}, [](Scenario& scenario) {
+        Stock stock(scenario, 10);
+        stock.prove();
+        stock.target().cluster().refuse_writes(Seconds(5));
+        Client client(scenario.deployment().contact_points());
+        ASSERT_TRUE(client.execute({"INSERT INTO shop.stock (tenant_id, bucket, id, n) VALUES ('acme', 77, 0, 1)"}));
+        Scenario::await("the rejection", Seconds(5), [&] { return scenario.migration("acme").rejected == 1; });
+        std::this_thread::sleep_for(kMinute);
+        EXPECT_EQ(stock.sync(), "behind");
+        stock.truncate(Side::target);
+        stock.await_doubt();
+    });
+}
+
 TEST(Sample, ASwitchDoesNotWaitForTheNextSample) {
     Scenario::play({}, [](Scenario& scenario) {
         Stock stock(scenario, 10);
