@@ -130,7 +130,9 @@ void PendingEntries::append(PendingForm form, const WriteOutcome& outcome) {
                              form != PendingForm::rows && !shard_.journal_is_full();
     if (!is_repeated || request_.traits.mirroring == Mirroring::resync) raise_floors(shard_, request_, outcome);
     const bool may_replay = outcome.acceptance || form == PendingForm::for_both;
-    if (form == PendingForm::rows && !intents_.empty() && !outcome.is_decided()) {
+    // An intent explains no difference to a verify, so it suffices only beside the write's follow-up.
+    if (form == PendingForm::rows && !intents_.empty() && !outcome.is_decided() &&
+        (may_change_late(request_, outcome, false) || INJECT("proxy.explain_by_intent_alone"))) {
         promote_intents();
         progress_.state = Owing::durable;
     } else if (shard_.journal_is_full() && request_.touches_rows()) {
