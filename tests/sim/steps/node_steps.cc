@@ -149,6 +149,8 @@ void change_replication(World& world, Dice& dice) {
     auto& factor = world.application.replication_factor;
     factor = factor == 3 ? 1 : 3;
     const auto place = dice.pick({Place::proxy, Place::both});
+    // No schema read shows a factor that was lowered for only a few milliseconds.
+    if (factor == 3) std::this_thread::sleep_for(Seconds(2));
     for (const auto side : routing::kSides) {
         if (factor == 1) world.site(side).cluster().repair();
     }
