@@ -202,11 +202,13 @@ bool Coordinator::may_sample(routing::ScopeId id, const sync::ReplayScope& scope
 
 std::optional<sync::ReplayScope> Coordinator::auditable_scope(routing::ScopeId scope) const {
     auto found = replay_scopes_.find(scope);
-    // A sampled write must not be blamed for what a crash or a late write of unknown rows has left.
+    // A sampled write must not be blamed for what a crash, a rejection or a late write of unknown rows has left.
     if (!found || !may_sample(scope, *found) || !surroundings_.whole_shadows->contains(scope) || found->is_in_doubt)
         return std::nullopt;
     const auto shadow = routing::other(found->primary);
-    if (surroundings_.owed.delays_switch_for(shadow, scope) || surroundings_.owed.awaits_batch(shadow, scope))
+    const auto& owed = surroundings_.owed;
+    if (owed.of(shadow, scope).set_aside > 0 || owed.delays_switch_for(shadow, scope) ||
+        owed.awaits_batch(shadow, scope))
         return std::nullopt;
     return found;
 }

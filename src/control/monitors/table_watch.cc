@@ -139,7 +139,7 @@ void TableWatch::end_proofs(const TableName& name, const TableRecord& before, co
                             routing::Side changed) {
     if ((is_changing_ && is_changing_(name)) || INJECT("control.trust_new_tables")) return;
     const auto at = static_cast<std::size_t>(changed);
-    // A table that a pending change brings is no stranger's, and its writes are pending behind that change.
+    // A new table with a pending change came through the proxy, and its writes are pending behind that change.
     if (before.identity[at].empty() && is_pending_(changed, name)) return;
     const auto* what = before.identity[at].empty() ? "created" : after.identity[at].empty() ? "dropped" : "changed";
     const auto why = fmt::format("{}.{} was {} on the {} without the other cluster", name.first, name.second, what,
