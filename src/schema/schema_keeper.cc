@@ -322,6 +322,8 @@ Task<MadeThere> SchemaKeeper::make_unless_shared(Side to, std::string text, std:
         const auto ttl_change = DefaultTtlChanges(*context_.owed_schema).of(to, object.keyspace, object.name);
         if (made.is_made() && node && ttl_change != DefaultTtlChanges::State::none)
             co_await await_agreement(&session(to), *node, Deadline::in(Shard::here().clock(), kAgreementTimeout));
+        // The next pending change depends on this one: a CREATE is not sent while the schema shows the dropped table.
+        if (made.is_made()) co_await await_spread(&session(to), context_.cluster(to).topology());
         co_return made;
     }
     made.not_taken = !why;

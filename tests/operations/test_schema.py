@@ -6,7 +6,7 @@ import notes
 from cassandra import ConsistencyLevel
 from cassandra.concurrent import execute_concurrent_with_args
 from migration import NOTICE, Migration
-from ring import replication
+from ring import SUPERUSER, replication
 from twins import ExtraRight, LastingError, WrongRead, comes_true
 
 
@@ -40,6 +40,26 @@ def test_a_column_is_added_on_the_source_alone(begin) -> None:
         it.twins.expect_soon(LastingError, "a read of the new column", read_coupon, [(None,)])
     it.fail_over(unless_warned_of="coupon")
     it.twins.expect_soon(LastingError, "that read after the failover", read_coupon, [(None,)])
+
+
+def test_tables_are_created_again_while_the_target_is_down(begin) -> None:
+    """The node that Penumbra reads the schema from hears of a change later than its coordinator."""
+    it = begin()
+    application = it.twins.proxied
+    admin = it.connect_beside(application, SUPERUSER)
+    tables = [f"{application.keyspace}.daily{number}" for number in range(3)]
+    columns = "(system_domain_id uuid PRIMARY KEY, v int)"
+    for table in tables:
+        admin.execute(f"CREATE TABLE {table} {columns}", timeout=90)
+    with it.twins.event("the tables were created again"), it.target.stalled():
+        it.migration.wait_for_cluster("target", "down")
+        for table in tables:
+            admin.execute(f"DROP TABLE {table}", timeout=90)
+            admin.execute(f"CREATE TABLE {table} {columns}", timeout=90)
+            for value in range(6):
+                admin.execute(f"INSERT INTO {table} (system_domain_id, v) VALUES ({notes.OWNER}, {value})")
+    it.migration.wait_in_step()
+    assert [it.target.read(f"SELECT v FROM {table}") for table in tables] == [[(5,)]] * len(tables)
 
 
 def test_the_replication_changes(begin) -> None:

@@ -15,6 +15,7 @@
 #include "proxy/ddl/authorization.h"
 #include "proxy/ddl/key_change.h"
 #include "proxy/shard/shard_services.h"
+#include "schema/schema_agreement.h"
 #include "schema/schema_there.h"
 #include "sync/guard/acceptance.h"
 
@@ -166,6 +167,7 @@ struct Work {
     static Task<void> offer_to_source(const Work* work, sync::Acceptance accepted, std::string text);
     static Task<void> leave_pending(const Work* work, schema::OwedSchemaChange change);
     static Task<std::optional<Bytes>> await_fleet(const Work* work);
+    static Task<Result<cql::SchemaPtr>> see_schema(const Work* work, routing::Side side, Deadline by);
     static Task<void> see_schemas(const Work* work);
 };
 
@@ -360,15 +362,20 @@ Task<std::optional<Bytes>> Work::await_fleet(const Work* work) {
                     routing::to_string(work->primary), routing::to_string(work->there()), closed.error().what));
 }
 
+Task<Result<cql::SchemaPtr>> Work::see_schema(const Work* work, routing::Side side, Deadline by) {
+    co_await schema::await_spread(&work->shard->session(side), work->cluster(side).topology());
+    auto seen = co_await work->cluster(side).schema_as_of(Shard::here().clock().now(), by);
+    co_return seen;
+}
+
 /// Routing knows the new schema before the client does: its next write may be for the new table. And an application's
 /// driver cannot wait for the nodes to agree, as it sees one.
 Task<void> Work::see_schemas(const Work* work) {
-    const auto now = Shard::here().clock().now();
-    const Deadline by{now + work->shard->options().schema_timeout};
+    const auto by = Deadline::in(Shard::here().clock(), work->shard->options().schema_timeout);
     std::vector<Task<Result<cql::SchemaPtr>>> looks;
-    looks.push_back(work->cluster(work->primary).schema_as_of(now, by));
+    looks.push_back(see_schema(work, work->primary, by));
     if (!work->shard->router()->is_retired(work->there()) && work->cluster(work->there()).is_connected())
-        looks.push_back(work->cluster(work->there()).schema_as_of(now, by));
+        looks.push_back(see_schema(work, work->there(), by));
     const auto seen = co_await when_all(std::move(looks));
     for (const auto& one : seen) {
         if (!one) work->shard->log().warn("cannot load the schema after a change", {kv("error", one.error().what)});
