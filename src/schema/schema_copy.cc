@@ -11,6 +11,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "cql/ddl/effect.h"
 #include "cql/ddl/losses.h"
 #include "cql/language/parser.h"
 #include "routing/own_tables.h"
@@ -139,6 +140,8 @@ Task<Result<SchemaCopy::Difference>> SchemaCopy::diff() {
     Difference found;
     found.from = from_;
     found.problems = problems(schemas);
+    for (const auto& statement : statements_back(schemas))
+        found.problems.push_back(fmt::format("the {} lacks: {}", routing::to_string(from_), statement));
     found.not_carried = not_carried(schemas);
     for (const auto* table : schemas.to->tables()) {
         if (routing::belongs_to_server(*schemas.to, *table)) continue;
@@ -225,11 +228,20 @@ std::vector<std::string> SchemaCopy::statements_back(const Schemas& schemas) con
         return cql::ddl::missing_statements(*wanted, *schemas.from, keyspaces, {});
     };
     auto statements = statements_for(false);
-    // An existing table may serve other tenants, so its columns and masks stay as they are.
-    std::ranges::copy_if(statements_for(true), std::back_inserter(statements), [](std::string_view text) {
-        return text.starts_with("CREATE INDEX") || text.starts_with("CREATE CUSTOM INDEX") ||
-               text.starts_with("CREATE MATERIALIZED VIEW");
-    });
+    // An existing table may serve other tenants. Its masks and options stay as they are then, and so do its columns.
+    const auto may_add = [&](const std::string& text) {
+        if (text.starts_with("CREATE INDEX") || text.starts_with("CREATE CUSTOM INDEX") ||
+            text.starts_with("CREATE MATERIALIZED VIEW"))
+            return true;
+        const auto statement = cql::parse(text);
+        const auto object = object_of(statement, {});
+        const auto* table = schemas.from->table(object.keyspace, object.name);
+        const auto columns = cql::ddl::altered_columns(statement);
+        const auto is_new = [table](const std::string& name) { return table->column(name) == nullptr; };
+        return table != nullptr && !columns.empty() && std::ranges::all_of(columns, is_new) &&
+               !router->has_rows_on(from_, object.keyspace, object.name);
+    };
+    std::ranges::copy_if(statements_for(true), std::back_inserter(statements), may_add);
     return statements;
 }
 

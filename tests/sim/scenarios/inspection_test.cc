@@ -53,6 +53,21 @@ TEST(Inspection, DiscoveryAndFinishNameTheTenantsThatHaveNotMoved) {
     });
 }
 
+TEST(Inspection, TheSourceGetsAColumnThatWasAddedOnThePrimaryOfAllRows) {
+    Scenario::play({}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        world.site(Side::source).execute("CREATE TABLE shop.coupons (code text PRIMARY KEY, cents int)");
+        succeed(world, {"schema", "copy"});
+        succeed(world, {"run", "--all", "--create", "--until", "target_primary"});
+        world.site(Side::target).execute("ALTER TABLE shop.coupons ADD campaign text");
+        std::this_thread::sleep_for(Seconds(5));
+        EXPECT_THAT(told_by(world, {"schema", "diff"}), HasSubstr("campaign"));
+        succeed(world, {"schema", "copy"});
+        EXPECT_TRUE(world.site(Side::source).cluster().read("SELECT campaign FROM shop.coupons"));
+        succeed(world, {"schema", "diff"});
+    });
+}
+
 TEST(Inspection, TheDifferencesOfRolesAndSchemasEndWithTheirCopy) {
     Scenario::play({"logins", "replicas", "views"}, [](Scenario& scenario) {
         auto& world = scenario.world();
