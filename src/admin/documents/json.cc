@@ -290,7 +290,7 @@ json::object to_json(const control::ChangeReport& report) {
     out["dry_run"] = report.dry_run;
     auto gates = gates_json(report.gates);
     for (std::size_t i = 0; i < gates.size(); ++i) {
-        if (!report.gates[i].passed) gates[i].as_object()["remedy"] = remedy_of(report.gates[i], report.migration);
+        if (!report.gates[i].passed) gates[i].as_object()["remedy"] = remedy_of(report.gates[i], report);
     }
     out["gates"] = std::move(gates);
     if (report.to == routing::Phase::target_only) out["left_on_source"] = to_json(report.left_on_source);

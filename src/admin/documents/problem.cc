@@ -8,7 +8,10 @@ namespace penumbra::admin {
 
 using control::MoveGate;
 
-std::string remedy_of(const control::GateResult& closed, const std::string& migration) {
+std::string remedy_of(const control::GateResult& closed, const control::ChangeReport& change) {
+    const auto& migration = change.migration;
+    // Roles go to the target unless the operator says otherwise. That would bring back what the target has revoked.
+    const auto* const to = routing::primary_of(change.to) == routing::Side::source ? " --to source" : "";
     switch (closed.remedy) {
         case control::Remedy::await_job:
             return fmt::format("penumbra job watch {}", migration);
@@ -25,7 +28,8 @@ std::string remedy_of(const control::GateResult& closed, const std::string& migr
         case control::Remedy::fail_over_to_target:
             return fmt::format("penumbra failover {} --to target", migration);
         case control::Remedy::decide_rights:
-            return "revoke the new rights, or set accept-new-rights; `penumbra roles diff` shows the differences";
+            return fmt::format(
+                "revoke the new rights, or set accept-new-rights; `penumbra roles diff{}` shows the differences", to);
         case control::Remedy::await_window:
             return "wait until usage-window has passed, or lower that setting";
         case control::Remedy::usual:
@@ -38,6 +42,8 @@ std::string remedy_of(const control::GateResult& closed, const std::string& migr
         case MoveGate::schemas_agree:
             return "`penumbra schema diff` shows the differences, and `penumbra schema copy` creates what is missing";
         case MoveGate::clocks_agree:
+            // The detail has the remedy for those.
+            if (closed.detail.starts_with("cells from the future")) return {};
             return "synchronise the clocks of the clusters and of this machine (chrony, NTP)";
         case MoveGate::copied:
             return fmt::format("penumbra copy {}", migration);
@@ -60,7 +66,9 @@ std::string remedy_of(const control::GateResult& closed, const std::string& migr
         case MoveGate::reads_mergeable:
             return "restrict these reads to one tenant, or set unmergeable-reads";
         case MoveGate::users_ready:
-            return "`penumbra roles diff` shows the differences, and `penumbra roles copy` adds what is missing";
+            return fmt::format(
+                "`penumbra roles diff{0}` shows the differences, and `penumbra roles copy{0}` adds what is missing",
+                to);
         case MoveGate::statements_ready:
             return "change these statements in the application";
         case MoveGate::indexes_built:
@@ -88,10 +96,9 @@ std::string remedy_of(const control::ChangeReport& report) {
     if (closed != report.gates.end() && closed->gate == MoveGate::clusters_reachable &&
         routing::primary_of(report.from) != routing::primary_of(report.to) &&
         !closed->detail.starts_with(routing::to_string(routing::primary_of(report.to))))
-        return fmt::format("{}. If the primary is lost: `penumbra failover {} --to {}`",
-                           remedy_of(*closed, report.migration), report.migration,
-                           routing::to_string(routing::primary_of(report.to)));
-    return closed == report.gates.end() ? std::string() : remedy_of(*closed, report.migration);
+        return fmt::format("{}. If the primary is lost: `penumbra failover {} --to {}`", remedy_of(*closed, report),
+                           report.migration, routing::to_string(routing::primary_of(report.to)));
+    return closed == report.gates.end() ? std::string() : remedy_of(*closed, report);
 }
 
 }  // namespace penumbra::admin

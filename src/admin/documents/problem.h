@@ -10,8 +10,8 @@ namespace penumbra::admin {
 
 /// For a request that was refused: where to look, by the kind of thing that its path names. Empty: no such place.
 std::string_view remedy_of(Errc code, const std::vector<std::string>& path);
-/// What opens a closed gate of the migration.
-std::string remedy_of(const control::GateResult& closed, const std::string& migration);
+/// What opens a closed gate of this change.
+std::string remedy_of(const control::GateResult& closed, const control::ChangeReport& change);
 /// For a change of phase: the command that opens its first closed gate. Empty where no gate is closed.
 std::string remedy_of(const control::ChangeReport& report);
 

@@ -9,6 +9,8 @@
 
 namespace penumbra::control {
 
+constexpr std::string_view kCannotLogIn = "cannot log in on the";
+
 namespace {
 
 Task<Result<LoginProbe>> try_user(ClusterProbe& probe, const cluster::LoginPtr& login, Deadline by) {
@@ -103,7 +105,7 @@ Task<std::vector<std::string>> UserGate::problems_of(const proxy::Usage::User* u
         if (role) lacking = missing(*user, role.value());
         if (!is_accepted || !lacking.empty()) outdated_.erase(user->id);
     }
-    if (!is_accepted) problems.push_back(fmt::format("{} cannot log in on the {}", login->user, cluster));
+    if (!is_accepted) problems.push_back(fmt::format("{} {} {}", login->user, kCannotLogIn, cluster));
     for (const auto& right : lacking) {
         if (here.rights && !is_allowed(*here.rights, right.reason)) continue;
         const auto grant = fmt::format("GRANT {} TO {}", right.grant, cql::quote_identifier(login->user));
@@ -171,8 +173,11 @@ Task<GateResult> UserGate::judge(std::vector<proxy::Usage::User> users, Deadline
         std::ranges::count_if(users, [this](const auto& user) { return login_of(user, side_)->tokens.empty(); });
     if (by_name > 0)
         detail += fmt::format("; {} of them checked by name only, because no client has sent the password", by_name);
-    co_return gate_with(MoveGate::users_ready, std::move(problems),
-                        fmt::format("`penumbra roles diff --to {}` compares the roles", cluster), std::move(detail));
+    auto remedy = fmt::format("`penumbra roles diff --to {}` compares the roles", cluster);
+    if (std::ranges::any_of(problems, [](const auto& one) { return one.find(kCannotLogIn) != std::string::npos; }))
+        remedy += fmt::format(", but no passwords: `penumbra roles copy --to {} --overwrite-passwords` copies those",
+                              cluster);
+    co_return gate_with(MoveGate::users_ready, std::move(problems), remedy, std::move(detail));
 }
 
 }  // namespace penumbra::control

@@ -123,7 +123,8 @@ Result<ShapePtr> TableShape::make(const cql::Table& table, const cql::Table& oth
     if (scope.all_tenants() && !shape->excludes_tenants_) return ShapePtr(shape);
 
     if (tenant == nullptr)
-        return fail(Errc::invalid_argument, fmt::format("{} has no tenant column {}", table.cql_name(), tenant_column.name()));
+        return fail(Errc::invalid_argument,
+                    fmt::format("{} has no tenant column {}", table.cql_name(), tenant_column.name()));
     shape->tenant_name_ = tenant->name;
     for (const auto& text : scope.tenants) {
         // A tenant that is no value of the column has no rows here.
@@ -431,8 +432,10 @@ Status TableShape::Decoder::page(const cql::Rows& rows, std::int64_t now_seconds
                         Errc::conflict,
                         fmt::format(
                             "{}: the row {} has no value for {}. COMPACT STORAGE allows that, but no WHERE clause can "
-                            "select the row. Write it again with a value in that column, and delete the original",
-                            shape.name_, shape.key_text(item.key), shape.clustering_[i].name));
+                            "select the row. Write it again with a value in that column. Delete the original with "
+                            "`AND {} < LOWEST VALUE`, because a DELETE without that also removes the new row",
+                            shape.name_, shape.key_text(item.key), shape.clustering_[i].name,
+                            shape.clustering_[i].name));
                 }
                 item.key.clustering.push_back(copy_of(value.bytes()));
             }
