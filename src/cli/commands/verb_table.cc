@@ -138,7 +138,8 @@ const VerbRow kVerbs[] = {
     {Verb::schema_copy, Topic::prepare, Takes::nothing, run_schema_copy, "schema copy", "",
      "Create missing keyspaces, tables and types on the target, translating CQL",
      "It drops nothing. An existing table only gets the columns, masks and default TTL that it lacks.\n"
-     "If the setting `phase` makes the target primary, it copies to the source.\n"
+     "If the setting `phase` makes the target primary, it copies to the source. Otherwise the source gets the\n"
+     "tables, indexes and columns that it lacks as a shadow.\n"
      "Exit status 1 when something was refused or is left to do by hand.\n\n"
      "Examples:\n"
      "  penumbra schema copy --dry-run\n"
@@ -287,7 +288,7 @@ const VerbRow kVerbs[] = {
       {"--wave N", &Command::wave, "Migrations per wave (default: 5)", Range{1, 50}},
       {"--soak DURATION", &Command::soak, "Watch each wave for this time, such as 1h, before the next one begins"},
       {"--allow-errors N", &Command::allowed_errors,
-       "Client errors that a wave may have during its soak before it is reversed (default: 0)"},
+       "Client errors beyond their earlier rate that a wave may have during its soak (default: 0)"},
       {"--max-p99 DURATION", &Command::max_p99, "Reverse a wave whose p99 during its soak is higher, such as 50ms"},
       {"--copy-batch N", &Command::copy_batch,
        "Copy and verify this many migrations together before their waves switch", Range{1, 1000}},

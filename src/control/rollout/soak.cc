@@ -1,8 +1,26 @@
 #include "control/rollout/soak.h"
 
+#include <algorithm>
+#include <cmath>
+
 #include <fmt/format.h>
 
 namespace penumbra::control {
+
+namespace {
+
+/// How many failures these answers may have if the switch has changed nothing. At a high rate, some request has always
+/// just timed out. The margin covers chance.
+std::uint64_t usual_failures(const proxy::ScopeOutcomes& before, std::uint64_t answers) {
+    constexpr std::uint64_t kFewestFailures = 3;  // fewer show no rate
+    constexpr double kHighestRate = 0.01;         // a higher one comes from an outage
+    if (before.failures < kFewestFailures || answers == 0) return 0;
+    const auto rate = static_cast<double>(before.failures) / static_cast<double>(before.answers + before.failures);
+    const auto expected = std::min(rate, kHighestRate) * static_cast<double>(answers);
+    return static_cast<std::uint64_t>(std::ceil((2 * expected) + (3 * std::sqrt(expected)))) + 1;
+}
+
+}  // namespace
 
 Task<std::vector<proxy::ScopeOutcomes>> Soak::outcomes() {
     std::vector<routing::ScopeId> scopes;
@@ -24,17 +42,20 @@ Task<void> Soak::note_refusals() {
 }
 
 std::string Soak::over_budget(const std::vector<proxy::ScopeOutcomes>& now) const {
+    proxy::ScopeOutcomes before;
     proxy::ScopeOutcomes sum;
     for (std::size_t i = 0; i < now.size(); ++i) {
+        before += at_start_[i];
         sum.answers += now[i].answers - at_start_[i].answers;
         sum.slow += now[i].slow - at_start_[i].slow;
         sum.failures += now[i].failures - at_start_[i].failures;
         if (!rollout_.members[i].had_refusals) sum.refusals += now[i].refusals - at_start_[i].refusals;
     }
     const auto& spec = rollout_.spec;
-    if (sum.failures + sum.refusals > spec.allowed_errors) {
+    const auto usual = std::min(sum.failures, usual_failures(before, sum.answers));
+    if (sum.failures + sum.refusals > spec.allowed_errors + usual) {
         return fmt::format("applications got errors: {} failures and {} refusals, and {} are allowed", sum.failures,
-                           sum.refusals, spec.allowed_errors);
+                           sum.refusals, spec.allowed_errors + usual);
     }
     if (spec.max_p99 > Millis(0) && sum.answers >= kFewestAnswers && sum.slow * 100 > sum.answers)
         return fmt::format("{} of {} requests took longer than {} ms", sum.slow, sum.answers, spec.max_p99.count());

@@ -114,6 +114,25 @@ TEST(Rollouts, SurviveRestartsAndCallTheWebhookOnce) {
     testing::in_world(on_rig<survives_restarts>);
 }
 
+Task<void> allows_the_usual_timeouts(Rig& rig) {
+    rig.request.spec.soak = std::chrono::hours(1);
+    rig.outcomes("a").answers = 100'000;
+    rig.outcomes("a").failures = 100;
+    co_await rig.begin();
+    co_await rig.until(Rig::soaks);
+    rig.outcomes("a").answers += 10'000;
+    rig.outcomes("a").failures += 15;
+    rig.world.data_plane.samples = -2;
+    co_await rig.until(Rig::soaks);
+    EXPECT_THAT(rig.posted, ::testing::IsEmpty());
+    rig.outcomes("a").failures += 25;
+    co_await rig.until(Rig::has_ended);
+    EXPECT_THAT(rig.posted, ElementsAre(HasSubstr("applications got errors: 40 failures")));
+}
+TEST(Rollouts, AllowTheRateOfTimeoutsFromBeforeTheSwitch) {
+    testing::in_world(on_rig<allows_the_usual_timeouts>);
+}
+
 Task<void> is_judged_by_its_own_errors(Rig& rig) {
     rig.request.spec.soak = std::chrono::hours(1);
     rig.request.spec.allowed_errors = 2;
