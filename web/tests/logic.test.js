@@ -24,7 +24,7 @@ test("the headline names the worst problem", () => {
   assert.equal(headline([rated("trouble")], { status: away("target") }), "The target is down");
   assert.equal(headline([rated("down")], { status: away("target") }), "The target is down: 1 migration has no database");
   assert.equal(headline([], { status: status({ fleet: troubledFleet }) }), "Fleet: the journal of 10.0.0.2:9042 is missing");
-  assert.equal(headline([], { status: status({ fleet: { ...troubledFleet, problems: [] } }) }), "The leader sees no problems");
+  assert.equal(headline([], { status: status({ fleet: { ...troubledFleet, problems: [] } }) }), "No problems");
 });
 
 test("failed requests are a problem, also outside migrations and during a rollout", () => {

@@ -81,6 +81,5 @@ export function headlineOf(overview: Overview, now = Date.now()): Finding {
   const busy = countOf(overview, ({ severity }) => severity === "busy");
   if (busy > 0) return { severity: "busy", text: `${plural(busy, "migration is", "migrations are")} in progress` };
   if (overview.errors.total === null) return { severity: "done", text: "Counting errors…" };
-  // Followers serve some tenants by themselves, and the leader does not see those requests.
-  return { severity: "ok", text: overview.status.fleet ? "The leader sees no problems" : "No problems" };
+  return { severity: "ok", text: "No problems" };
 }

@@ -63,9 +63,6 @@ export function OverviewPage({ isLive, ...list }: ListProps & { isLive: boolean 
     {hasFleetProblems && <FleetSection fleet={status.fleet} />}
     {currentRollouts(overview).map((one) => <RolloutCard key={one.id} rollout={one} migrations={overview.migrations} />)}
     <Charts titles={["Requests per second", "Errors per second", "Pending writes", "p99, ms"]} />
-    {status.fleet && (
-      <p class="quiet">Requests and errors are the leader’s. It serves every tenant that has a shadow; each proxy’s metrics have the rest.</p>
-    )}
     {!areErrorsExplained && <ErrorsByMigration errors={overview.errors} />}
     <MigrationList {...list} />
     {areErrorsExplained && <ErrorsByMigration errors={overview.errors} />}
