@@ -56,6 +56,10 @@ void ClusterRoles::remember_nodes(routing::Side side) {
 bool ClusterRoles::needs_stand_in(routing::Side side) const {
     const auto& cluster = *with_.clusters[static_cast<std::size_t>(side)];
     if (records_[static_cast<std::size_t>(side)].is_rebuilt || cluster.is_down() || !cluster.schema()) return true;
+    // A node checks a password at a quorum.
+    if (minority_since_ && Shard::here().clock().now() - *minority_since_ >= kMinorityGrace &&
+        !INJECT("app.log_in_without_quorum"))
+        return true;
     // A cluster that returns gets its role back when it has the changes that it missed.
     if ((with_.pending_schema.has_role_change(side) || with_.lacks_roles(side)) && !INJECT("app.trust_old_roles"))
         return true;
@@ -81,6 +85,12 @@ routing::Availability ClusterRoles::decide(const routing::PhaseSet& migration_ph
     }
     const auto usual = routing::primary_of(with_.default_phase);
     const auto other = routing::other(usual);
+    const auto& pool = with_.clusters[static_cast<std::size_t>(usual)]->pool();
+    if (pool.nodes_down().size() <= pool.nodes_up()) {
+        minority_since_.reset();
+    } else if (!minority_since_) {
+        minority_since_ = Shard::here().clock().now();
+    }
     const auto& candidate = *with_.clusters[static_cast<std::size_t>(other)];
     const auto is_its_primary = [other](routing::Phase phase) { return routing::primary_of(phase) == other; };
     if (next.retired == usual || (needs_stand_in(usual) && candidate.schema() && !candidate.is_down() &&
@@ -117,7 +127,9 @@ Task<void> ClusterRoles::run() {
     while (!stop_.requested()) {
         const auto seen = Notifier::version_of(notifiers);
         co_await update();
-        co_await Notifier::wait_for_any(notifiers, seen, Deadline::never(), &stop_);
+        // A pool does not report that it has reached a node again.
+        const auto by = minority_since_ ? Deadline::in(Shard::here().clock(), kMinorityGrace) : Deadline::never();
+        co_await Notifier::wait_for_any(notifiers, seen, by, &stop_);
     }
 }
 

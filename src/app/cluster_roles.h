@@ -43,6 +43,9 @@ class ClusterRoles {
     Task<void> stop();
 
   private:
+    /// A pool takes a moment to connect.
+    static constexpr Nanos kMinorityGrace = Seconds(2);
+
     Task<void> run();
     Task<void> update();
     routing::Availability decide(const routing::PhaseSet& migration_phases);
@@ -54,6 +57,7 @@ class ClusterRoles {
     const Dependencies with_;
     control::ClusterRecords records_;
     routing::Availability chosen_;
+    std::optional<SteadyTime> minority_since_;  ///< Most nodes of the default primary are down.
     std::array<std::optional<cluster::Handshake>, 2> remembered_;
     std::array<std::string, 2> stored_nodes_;
     Notifier changed_;

@@ -220,7 +220,10 @@ void Cluster::on_event(const cql::FrameView& frame) {
 void Cluster::on_node(const Endpoint& node, bool is_up) {
     if (is_up) return tell_pools([node](Pool& pool) { pool.node_is(node, true); });
     const Error silent(Errc::closed, fmt::format("{} does not respond", to_string(node)));
-    tell_pools([node, silent](Pool& pool) { pool.disconnect(node, silent); });
+    tell_pools([this, node, silent](Pool& pool) {
+        pool.disconnect(node, silent);
+        changed().notify();
+    });
     const auto known = topology();
     if (connected_ && connection_.get() && known->nodes.front().endpoint == node) connection_.get()->close(silent);
 }

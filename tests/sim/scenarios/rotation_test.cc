@@ -168,6 +168,27 @@ TEST(SlowLogin, AFirstLoginOutlastsTheLossOfTheSource) {
     }
 }
 
+TEST(Rotation, TheOtherPrimaryChecksLoginsWhileTheSourceHasNoQuorum) {
+    Scenario::play({"logins", "replicas"}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        succeed(world, {"roles", "copy"});
+        scenario.begin("acme", Phase::target_primary);
+        world.disturbances.mark();
+        const auto logins_on = [&](Side side) {
+            const auto before = world.site(side).cluster().logins();
+            const Login unknown{"nobody", "secret"};
+            EXPECT_FALSE(Client(scenario.deployment().contact_points(), &unknown).execute({"USE shop"}));
+            return world.site(side).cluster().logins() - before;
+        };
+        for (const std::size_t node : {0, 1}) world.site(Side::source).freeze(node);
+        std::this_thread::sleep_for(Seconds(30));
+        EXPECT_GT(logins_on(Side::target), 0U);
+        world.site(Side::source).start();
+        std::this_thread::sleep_for(Seconds(40));
+        EXPECT_GT(logins_on(Side::source), 0U);
+    });
+}
+
 TEST(Rotation, ARoleThatWasCopiedJustBeforeTheSwitchWorksAtOnce) {
     Scenario::play({"logins"}, [](Scenario& scenario) {
         auto& world = scenario.world();
