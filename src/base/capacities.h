@@ -97,6 +97,8 @@ enum class Capacity : std::uint8_t {
     stored_usage_bytes,
     observations_per_kind,
     sampled_write_keys,
+    guardrail_demands,
+    sampled_rejections,
 
     pending_window,
     follow_ups,
@@ -112,6 +114,10 @@ enum class Capacity : std::uint8_t {
     senders,
     coverage_records,
     list_writes,
+    listed_partitions,
+    recorded_strays,
+    recent_writes,
+    stored_doubt_ranges,
 
     pools,
     narrow_pools,

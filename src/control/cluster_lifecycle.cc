@@ -70,8 +70,9 @@ Task<Result<ClusterReport>> ClusterLifecycle::adopt(ClusterOrder order) {
                                        "cancel the migrations that are not copied",
                                        name, some_of(shadowed), routing::to_string(routing::other(side))));
         if (routing::is_shadowed(coordinator_.options().default_phase))
-            co_return fail(Errc::conflict, fmt::format("only migrations can be refilled: restart with --phase {} first",
-                                                       routing::to_string(routing::only(routing::other(side)))));
+            co_return fail(Errc::conflict,
+                           fmt::format("only migrations can be copied again: restart with --phase {} first",
+                                       routing::to_string(routing::only(routing::other(side)))));
         if (const auto lost = with_primary(side); !lost.empty() && !order.force)
             co_return fail(Errc::conflict,
                            fmt::format("only the lost {} had the rows of {}, whose clients would read empty tables. "
@@ -228,7 +229,7 @@ Task<Deadline> ClusterLifecycle::poll() {
             started_[id] = started.value().record;
             continue;
         }
-        log_.warn("cannot start the job that brings a shadow back in sync", {kv("error", started.error())});
+        log_.warn("cannot start the job that brings a shadow back in step", {kv("error", started.error())});
         next = {clock.now()};
     }
     co_return next;

@@ -4,6 +4,7 @@
 #include <array>
 #include <utility>
 
+#include "base/capacities.h"
 #include "base/inject.h"
 #include "control/checks/others_rows.h"
 #include "control/model/overlaps.h"
@@ -195,9 +196,12 @@ void Coordinator::follow_proof(routing::ScopeId scope) {
 bool Coordinator::may_sample(routing::ScopeId id, const sync::ReplayScope& scope) const {
     // The sampler leaves out the partitions of a few rejected writes, which may wait for an operator for days.
     const auto most_rejected = INJECT("control.no_sample_after_rejection") ? 0 : sync::kMaxRejectedInSample;
+    if (surroundings_.owed.of(routing::other(scope.primary), id).set_aside > most_rejected) {
+        count_exceeded(Capacity::sampled_rejections);
+        return false;
+    }
     return id != routing::kDefaultScope && (!surroundings_.others || surroundings_.others->may_resync(id)) &&
-           !replay_scopes_.is_failing_over(id) &&
-           surroundings_.owed.of(routing::other(scope.primary), id).set_aside <= most_rejected;
+           !replay_scopes_.is_failing_over(id);
 }
 
 std::optional<sync::ReplayScope> Coordinator::auditable_scope(routing::ScopeId scope) const {

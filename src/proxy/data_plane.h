@@ -8,6 +8,7 @@
 
 #include "base/clock.h"
 #include "base/result.h"
+#include "proxy/shard/catch_up_mode.h"
 #include "proxy/shard/write_patience.h"
 #include "proxy/stats/refused_texts.h"
 #include "proxy/stats/tenant_traffic.h"
@@ -57,8 +58,8 @@ class DataPlane : public sync::LiveTraffic {
     virtual Task<void> restart_reads(routing::ScopeId scope, sync::WatchedRowsPtr rows) = 0;
     /// From now on, the scope's requests touch `rows` when they end, and not those of the last call. May be null.
     virtual Task<void> watch(routing::ScopeId scope, sync::WatchedRowsPtr rows) = 0;
-    /// From now on, the scope's counter updates reach that shadow only by a resync. An empty `shadow` ends that.
-    virtual Task<void> defer_counters(routing::ScopeId scope, std::optional<routing::Side> shadow) = 0;
+    /// The mode lasts until the next call.
+    virtual Task<void> set_catch_up(routing::ScopeId scope, CatchUpMode mode) = 0;
     /// Of a scope that the caller holds: repairs get their places under that hold. A switch waits until nothing is
     /// pending, and a pending list or counter requires such a place.
     virtual void share_hold(routing::ScopeId scope) = 0;

@@ -269,14 +269,14 @@ Task<void> Proxy::watch(routing::ScopeId scope, sync::WatchedRowsPtr rows) {
     return visit_shards([scope, rows](ProxyShard& proxy) { proxy.drains().watch(scope, rows); });
 }
 
-Task<void> Proxy::defer_counters(routing::ScopeId scope, std::optional<routing::Side> shadow) {
+Task<void> Proxy::set_catch_up(routing::ScopeId scope, CatchUpMode mode) {
     const std::lock_guard lock(mutex_);
-    if (shadow) {
+    if (mode.defers_counters_for) {
         deferring_.insert(scope);
     } else {
         deferring_.erase(scope);
     }
-    return visit_shards([=](ProxyShard& proxy) { proxy.services().gate(scope).defers_counters_for = shadow; });
+    return visit_shards([=](ProxyShard& proxy) { proxy.services().gate(scope).catch_up = mode; });
 }
 
 bool Proxy::defers_counters(routing::ScopeId scope) const {
@@ -429,8 +429,9 @@ Task<Status> Proxy::hold(routing::ScopeId scope, sync::PlacePtr place, Deadline 
     const bool in_time = co_await holds_changed_.wait_until(by, take);
     if (!in_time) co_return fail(Errc::timeout, "timed out waiting for another operation to release the rows");
     // The hold of the scope stops new writes, but slow ones may still be in flight.
-    ShardWait hold_place = [scope, place, by, is_shared = taken == Taken::shared](ProxyShard* proxy) {
-        return is_shared ? proxy->drains().settle(scope, place, by) : proxy->drains().hold(scope, place, by);
+    const auto slow = starved_holds_.treatment(*place, Shard::here().clock().now());
+    ShardWait hold_place = [scope, place, slow, by, is_shared = taken == Taken::shared](ProxyShard* proxy) {
+        return is_shared ? proxy->drains().settle(scope, place, by) : proxy->drains().hold(scope, place, slow, by);
     };
     Status held = ok();
     if (auto* followers = context_.followers) {
@@ -439,6 +440,7 @@ Task<Status> Proxy::hold(routing::ScopeId scope, sync::PlacePtr place, Deadline 
         held = co_await followers->settle(scope, place, by);
     }
     if (held) held = co_await await_shards(std::move(hold_place));
+    if (taken == Taken::alone) starved_holds_.record(*place, Shard::here().clock().now());
     if (!held) co_await release(scope, place);
     co_return held;
 }

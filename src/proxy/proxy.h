@@ -7,6 +7,7 @@
 
 #include "proxy/data_plane.h"
 #include "proxy/proxy_shard.h"
+#include "proxy/starved_holds.h"
 #include "proxy/stats/fleet_counts.h"
 #include "runtime/notifier.h"
 
@@ -51,7 +52,7 @@ class Proxy final : public DataPlane {
     Task<Status> hand_over(routing::ScopeId scope, routing::Side next, SlowWrites slow, Deadline by) override;
     Task<void> restart_reads(routing::ScopeId scope, sync::WatchedRowsPtr rows) override;
     Task<void> watch(routing::ScopeId scope, sync::WatchedRowsPtr rows) override;
-    Task<void> defer_counters(routing::ScopeId scope, std::optional<routing::Side> shadow) override;
+    Task<void> set_catch_up(routing::ScopeId scope, CatchUpMode mode) override;
     bool defers_counters(routing::ScopeId scope) const override;
     Task<void> release(routing::ScopeId scope) override;
     Task<Status> hold(routing::ScopeId scope, sync::PlacePtr place, Deadline by) override;
@@ -119,6 +120,7 @@ class Proxy final : public DataPlane {
 
     ProxyContext& context_;
     std::vector<PerShard> shards_;
+    StarvedHolds starved_holds_;
     Notifier holds_changed_;            ///< a hold or a place has ended, or a hold is shared
     std::atomic<bool> stopped_{false};  ///< before any shard is: none may be made again
     mutable std::mutex mutex_;          // guards the rest: holds come from any background shard
@@ -128,7 +130,7 @@ class Proxy final : public DataPlane {
     std::unordered_map<routing::ScopeId, Hold> holds_;
     std::unordered_map<routing::ScopeId, std::vector<sync::PlacePtr>> places_;
     std::unordered_map<routing::ScopeId, HoldReport> reports_;
-    std::set<routing::ScopeId> deferring_;  ///< see defer_counters()
+    std::set<routing::ScopeId> deferring_;  ///< see CatchUpMode::defers_counters_for
     std::set<routing::ScopeId> paused_;
     FleetCounts of_followers_;
     Nanos slow_after_{0};

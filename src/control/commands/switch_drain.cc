@@ -62,7 +62,18 @@ bool SwitchDrain::has_pending_from(WallMicros time) const {
 
 Task<void> SwitchDrain::await_pending() {
     const auto has_caught_up = [this, mark = Shard::here().clock().wall_micros()] { return !has_pending_from(mark); };
-    co_await surroundings_.owed.changed().wait_until(patience_, has_caught_up);
+    const auto& changed = surroundings_.owed.changed();
+    if (move_.changes_primary() && !force_ && mode_.slow_writes == proxy::SlowWrites::await) {
+        const auto& clock = Shard::here().clock();
+        const auto by = Deadline::in(clock, options_.drain_patience / 2);
+        const bool in_time = co_await changed.wait_until(patience_.or_sooner(by), has_caught_up);
+        if (in_time) co_return;
+        // A repair requires a moment without a write to its row, and a hot row may always have a slow one.
+        if (!INJECT("control.switch_awaits_quiet_row")) mode_.slow_writes = proxy::SlowWrites::time_out;
+        patience_.at = std::max(patience_.at, clock.now() + options_.drain_patience);
+        co_await surroundings_.data_plane.set_catch_up(scope_, mode_);
+    }
+    co_await changed.wait_until(patience_, has_caught_up);
 }
 
 /// A client may have read a part of a logged batch that timed out. No resync may run before the replay has completed
@@ -83,11 +94,11 @@ Task<void> SwitchDrain::defer_counters() {
     constexpr Micros kLong = Millis(500);
     const bool is_needed = pending.tagged(sync::tag::kAtRisk) > pending.tagged(sync::tag::kReordered) &&
                            has_pending_from(Shard::here().clock().wall_micros() - kLong.count());
-    if (!is_needed || force_ || defers_counters_ || INJECT("control.switch_awaits_quiet_counters")) co_return;
-    defers_counters_ = true;
+    if (!is_needed || force_ || mode_.defers_counters_for || INJECT("control.switch_awaits_quiet_counters")) co_return;
+    mode_.defers_counters_for = move_.creditor();
     // The last such update may have to wait for the resync of an earlier one of its row.
     patience_.at += options_.drain_patience;
-    co_await surroundings_.data_plane.defer_counters(scope_, move_.creditor());
+    co_await surroundings_.data_plane.set_catch_up(scope_, mode_);
 }
 
 /// A client may have read a write that timed out and arrived later. Its rows get a resync, and another one after each
@@ -113,7 +124,7 @@ Task<Result<std::size_t>> SwitchDrain::resync_late_rows() {
 
 Task<void> SwitchDrain::end() {
     if (watched_) co_await surroundings_.data_plane.watch(scope_, nullptr);
-    if (defers_counters_) co_await surroundings_.data_plane.defer_counters(scope_, std::nullopt);
+    if (mode_ != proxy::CatchUpMode()) co_await surroundings_.data_plane.set_catch_up(scope_, {});
 }
 
 Task<void> SwitchDrain::catch_up() {

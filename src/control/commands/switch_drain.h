@@ -51,7 +51,7 @@ class SwitchDrain {
     int attempt_;
     std::set<sync::Rows> resynced_;  ///< late rows; only a request that touches `watched_` can have read more of them
     sync::WatchedRowsPtr watched_;
-    bool defers_counters_ = false;
+    proxy::CatchUpMode mode_;
     bool is_stuck_ = false;
     bool has_timed_out_ = false;
 };

@@ -202,7 +202,7 @@ MakeMover sync_movers(std::vector<MoverShard> shards, sync::LiveTraffic& traffic
                     return owed.owes_resync(shadow, scope, partition);
                 };
                 options.has_gaps = [&owed, shadow = routing::other(primary), scope = order.migration.id] {
-                    return owed.of(shadow, scope).tagged(sync::tag::kAtRisk) > 0;
+                    return owed.of(shadow, scope).tagged(sync::tag::kRange) > 0;
                 };
                 if (!is_resumed) pair.unknown_timestamp = begin_guesses(order.migration, options.evidence);
                 if (options.is_preloaded) scan.lessor = nullptr;  // A member would not know.

@@ -187,7 +187,7 @@ GateResult check_in_step(const Move& move, const Facts& facts) {
     // On the way forward the gates `copied` and `verified` report the rest.
     const bool is_back = move.to != Phase::target_primary;
     if (is_back && facts.health.sync == SyncState::not_copied)
-        return result(MoveGate::in_step, false, fmt::format("the {} is not refilled yet; run `penumbra copy`", cluster),
+        return result(MoveGate::in_step, false, fmt::format("the {} is not copied yet; run `penumbra copy`", cluster),
                       Remedy::copy);
     if (facts.health.divergence.total() > 0) return lost_writes(MoveGate::in_step, move, facts);
     if (facts.health.has_newer_values && is_back) return newer_values(MoveGate::in_step, facts);
@@ -307,7 +307,7 @@ GateResult check(MoveGate gate, const Move& move, const Facts& facts) {
                 case CopyState::none:
                     // A later doubt asks for a verify, as it does after a copy.
                     if (facts.health.is_copied) return result(gate, true, "the shadow has got its rows without a copy");
-                    return result(gate, false, "not copied since dual writes began; run `penumbra copy`");
+                    return result(gate, false, "not copied since shadowing began; run `penumbra copy`");
                 case CopyState::running:
                     return result(gate, false, "the copy is under way", Remedy::await_job);
                 case CopyState::failed:
@@ -386,9 +386,8 @@ Status check_confirmed(const Migration& migration) {
 Status may_run(JobKind kind, Phase phase) {
     switch (phase) {
         case Phase::source_only:
-            return refuse(
-                fmt::format("{} requires dual writes, which are off in source_only; switch to shadow_async first",
-                            to_string(kind)));
+            return refuse(fmt::format("{} requires a shadow, and source_only has none; switch to shadow_async first",
+                                      to_string(kind)));
         case Phase::shadow_async:
         case Phase::shadow_sync:
         case Phase::target_primary:

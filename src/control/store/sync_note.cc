@@ -3,6 +3,7 @@
 #include <boost/json.hpp>
 #include <fmt/format.h>
 
+#include "base/capacities.h"
 #include "base/enum_names.h"
 #include "control/model/shadow_state.h"
 #include "etcd/json_fields.h"
@@ -25,6 +26,7 @@ sync::Extent::TableName table_name_in(const json::value& in) {
 json::value encode_extent(const sync::Extent& exact) {
     constexpr std::size_t kMaxRanges = 256;
     const auto extent = exact.widened(kMaxRanges);
+    if (extent != exact) count_exceeded(Capacity::stored_doubt_ranges);
     if (extent.is_all()) return nullptr;
     json::array tables;
     for (const auto& [name, tokens] : extent.tables()) {

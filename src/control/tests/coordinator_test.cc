@@ -170,7 +170,7 @@ TEST(Coordinator, AClosedGateChangesNothing) {
         auto report = co_await w.switch_to("acme", Phase::shadow_sync);
         EXPECT_EQ(report.refusal->code, Errc::conflict);
         EXPECT_THAT(report.refusal->what,
-                    HasSubstr("acme stays in shadow_async: copied: not copied since dual writes began"));
+                    HasSubstr("acme stays in shadow_async: copied: not copied since shadowing began"));
         EXPECT_FALSE(gate(report, MoveGate::copied)->passed);
         EXPECT_TRUE(gate(report, MoveGate::clusters_reachable)->passed);
         EXPECT_EQ(w.data_plane.holds, holds) << "nobody waited for it";

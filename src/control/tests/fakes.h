@@ -88,7 +88,7 @@ class FakeDataPlane final : public proxy::DataPlane {
     }
     Task<void> restart_reads(routing::ScopeId, sync::WatchedRowsPtr) override { co_return; }
     Task<void> watch(routing::ScopeId, sync::WatchedRowsPtr) override { co_return; }
-    Task<void> defer_counters(routing::ScopeId, std::optional<routing::Side>) override { co_return; }
+    Task<void> set_catch_up(routing::ScopeId, proxy::CatchUpMode) override { co_return; }
     Task<Status> hold(routing::ScopeId scope, Deadline) override {
         ++holds;
         if (stuck) co_return fail(Errc::timeout, "2 requests are still under way");

@@ -1,6 +1,7 @@
 #include "proxy/exchange/drains.h"
 
 #include <algorithm>
+#include <map>
 #include <utility>
 
 #include <fmt/format.h>
@@ -64,7 +65,47 @@ Task<Status> Drains::settle(ScopeId scope, const sync::PlacePtr& place, Deadline
             }
         });
     }
-    return drain_gate(&gate, is_awaited, by);
+    return place ? drain_rows(scope, is_awaited, SlowWrites::await, by) : drain_gate(&gate, is_awaited, by);
+}
+
+Task<Status> Drains::drain_rows(ScopeId scope, RequestFilter is_awaited, SlowWrites slow, Deadline by) {
+    auto& gate = shard_.gate(scope);
+    if (slow == SlowWrites::await && gate.catch_up.slow_writes == SlowWrites::await)
+        return drain_gate(&gate, std::move(is_awaited), by);
+    // The pool reuses an exchange for later requests.
+    std::map<const Exchange*, decltype(ClientRequest::serial)> awaited;
+    for_each(scope, [&](const Exchange& exchange) {
+        if (is_awaited(exchange)) awaited.emplace(&exchange, exchange.request().serial);
+    });
+    const auto is_earlier = [awaited = std::move(awaited)](const Exchange& exchange) {
+        const auto found = awaited.find(&exchange);
+        return found != awaited.end() && found->second == exchange.request().serial;
+    };
+    return time_out_when_slow(scope, is_earlier, by);
+}
+
+Task<Status> Drains::time_out_when_slow(ScopeId scope, RequestFilter is_awaited, Deadline by) {
+    const auto& clock = Shard::here().clock();
+    const auto primary = routing::primary_of(shard_.router()->of_scope(scope).route.phase);
+    // The repair needs the other half of its hold.
+    const auto patience = std::min(shard_.write_patience().of(false), shard_.max_hold() / 2);
+    for (;;) {
+        auto next_look = by;
+        for_each(scope, [&](Exchange& exchange) {
+            const auto& request = exchange.request();
+            if (!request.is_write() || !is_awaited(exchange)) return;
+            const auto arrived_at = request.arrived_at(shard_.options().request_timeout);
+            const Deadline slow{arrived_at + patience};
+            if (!slow.passed(clock.now())) {
+                next_look = next_look.or_sooner(slow);
+                return;
+            }
+            exchange.abandon(primary);
+            if (is_awaited(exchange)) exchange.abandon(routing::other(primary));
+        });
+        auto drained = co_await drain_gate(&shard_.gate(scope), is_awaited, next_look);
+        if (drained || by.passed(clock.now())) co_return drained;
+    }
 }
 
 Task<Status> Drains::settle_all(std::vector<ScopeId> scopes, Deadline by) {
@@ -94,11 +135,11 @@ Task<Status> Drains::hold(ScopeId scope, Deadline by) {
     co_return drained;
 }
 
-Task<Status> Drains::hold(ScopeId scope, const sync::PlacePtr& place, Deadline by) {
+Task<Status> Drains::hold(ScopeId scope, const sync::PlacePtr& place, SlowWrites slow, Deadline by) {
     auto& gate = shard_.gate(scope);
     gate.hold(place);
-    return drain_gate(
-        &gate, [place](const Exchange& exchange) { return exchange.may_write_to(*place); }, by);
+    return drain_rows(
+        scope, [place](const Exchange& exchange) { return exchange.may_write_to(*place); }, slow, by);
 }
 
 Task<Status> Drains::hand_over(ScopeId scope, routing::Side next, SlowWrites slow, Deadline by) {

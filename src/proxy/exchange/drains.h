@@ -22,7 +22,7 @@ class Drains {
 
     /// The caller releases these two at the ScopeGate, also after a failure.
     Task<Status> hold(routing::ScopeId scope, Deadline by);
-    Task<Status> hold(routing::ScopeId scope, const sync::PlacePtr& place, Deadline by);
+    Task<Status> hold(routing::ScopeId scope, const sync::PlacePtr& place, SlowWrites slow, Deadline by);
 
     Task<Status> hand_over(routing::ScopeId scope, routing::Side next, SlowWrites slow, Deadline by);
     void restart_reads(routing::ScopeId scope, const sync::WatchedRows& rows);
@@ -40,6 +40,11 @@ class Drains {
         Notifier appended;
     };
 
+    /// Waits for the requests that a resync of some rows depends on. A switch may overrule `slow`: see CatchUpMode.
+    Task<Status> drain_rows(routing::ScopeId scope, std::function<bool(const Exchange&)> is_awaited, SlowWrites slow,
+                            Deadline by);
+    Task<Status> time_out_when_slow(routing::ScopeId scope, std::function<bool(const Exchange&)> is_awaited,
+                                    Deadline by);
     void pass(Exchange& exchange, const std::shared_ptr<PassedWrites>& passed);
     /// Visits the requests inside the scope's gate. A visit may end any of them.
     void for_each(routing::ScopeId scope, const std::function<void(Exchange&)>& visit) const;

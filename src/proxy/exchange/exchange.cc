@@ -484,8 +484,8 @@ void Exchange::on_new_leader() {
 bool Exchange::abandon(routing::Side side) {
     auto& shadow = write_.shadow();
     if (shadow.abort_copy()) return false;
-    const Error why(Errc::timeout,
-                    fmt::format("the {} cluster did not respond before the primary changed", routing::to_string(side)));
+    const Error why(Errc::timeout, fmt::format("the {} cluster did not respond before a switch, failover or repair",
+                                               routing::to_string(side)));
     if (primary_.is_in_flight() && primary_.side() == side) {
         primary_.abandon();
         on_primary_end(nullptr, &why);

@@ -3,8 +3,10 @@
 #include <algorithm>
 #include <iterator>
 #include <set>
+#include <utility>
 
 #include "cql/language/lexer.h"
+#include "proxy/mirror/listed_partitions.h"
 #include "proxy/plan/binder.h"
 
 namespace penumbra::proxy {
@@ -43,9 +45,26 @@ sync::OwedResync effect_row(const PlanPart& part, const cql::ValuesView& values)
     return row;
 }
 
+/// The edits that restrict a statement with IN to one of its partitions.
+std::vector<Binder::Edit> narrowed_to(std::span<const BytesView> key, const cql::Statement& statement,
+                                      const cql::Table& table) {
+    std::vector<Binder::Edit> edits;
+    const auto columns = table.partition_key();
+    for (std::size_t i = 0; i < key.size(); ++i) {
+        const auto& column = columns[i]->name;
+        for (const auto& one : statement.where) {
+            if (one.subject == cql::Restriction::Subject::column && one.op == cql::Operator::in && one.column == column)
+                edits.push_back({one.range, {cql::quote_identifier(column) + " = ?", {cql::CellView(key[i])}}});
+        }
+    }
+    return edits;
+}
+
+/// `key` is empty unless the write is for one of the ListedPartitions.
 void fill_effect(const cql::Statement& statement, const cql::Table& table, const Binder& binder, std::int64_t timestamp,
-                 sync::EffectWrite& write) {
-    std::vector<Binder::Edit> edits{{statement.table.range, {table.cql_name(), {}}}};
+                 std::span<const BytesView> key, sync::EffectWrite& write) {
+    auto edits = narrowed_to(key, statement, table);
+    edits.push_back({statement.table.range, {table.cql_name(), {}}});
     if (const auto condition = condition_range(statement); !condition.empty()) edits.push_back({condition, {}});
     write.frame = effect_frame(binder.bind(statement.range, edits), timestamp);
     write.is_one_row = !write.row.partition_key.empty() && write.row.clustering.size() == table.clustering().size();
@@ -81,35 +100,9 @@ std::vector<routing::ScopeId> owners_of(const PlanPart& part, const cql::ValuesV
     return owners;
 }
 
-}  // namespace
-
-EffectShare share_of(const sync::Effect& whole, std::span<const Piece> pieces, const Scopes& scopes,
-                     routing::ScopeId scope) {
-    using State = sync::Effect::State;
-    EffectShare share{{whole.state, whole.sequence}};
-    share.effect.is_reordered = whole.is_reordered;
-    if (whole.writes.empty()) return share;
-    std::size_t next = 0;
-    for (const auto& piece : pieces) {
-        for (const auto& part : piece.plan->parts) {
-            const auto position = next++;
-            const auto owners = owners_of(part, piece.values, scopes);
-            if (std::ranges::find(owners, scope) == owners.end()) continue;
-            const auto& write = share.effect.writes.emplace_back(whole.writes[position]);
-            share.parts.push_back(position);
-            if (owners.size() == 1 || write.kind == sync::EffectWrite::Kind::idempotent) continue;
-            if (share.effect.state != State::in_doubt)
-                share.effect.state = owners.front() == scope ? State::approximate : State::in_doubt;
-        }
-    }
-    return share;
-}
-
-void append_effect_rows(const Piece& piece, std::vector<sync::EffectWrite>& out) {
-    for (const auto& part : piece.plan->parts) out.push_back({.row = effect_row(part, piece.values)});
-}
-
-void append_effect_writes(const Piece& piece, std::int64_t timestamp, std::vector<sync::EffectWrite>& out) {
+/// `listed` is null if a part has one write, whatever it lists. `first_part` is the position of the piece's first part.
+void append_writes(const Piece& piece, std::int64_t timestamp, const ListedPartitions* listed, std::size_t first_part,
+                   std::vector<sync::EffectWrite>& out) {
     const auto whole = piece.parse();
     const auto binder = Binder::make(whole, piece.values);
     const auto& plan = *piece.plan;
@@ -121,11 +114,75 @@ void append_effect_writes(const Piece& piece, std::int64_t timestamp, std::vecto
     }
     for (std::size_t i = 0; i < plan.parts.size(); ++i) {
         const auto& part = plan.parts[i];
-        auto& write = out.emplace_back();
-        write.row = effect_row(part, piece.values);
         const auto* table = is_understood ? schema->table(part.keyspace, part.table) : nullptr;
-        if (table) fill_effect(whole.parts()[i], *table, binder.value(), timestamp, write);
+        const auto append = [&](sync::OwedResync row, std::span<const BytesView> key) {
+            out.push_back({.row = std::move(row)});
+            if (table) fill_effect(whole.parts()[i], *table, binder.value(), timestamp, key, out.back());
+        };
+        const auto partitions = listed ? listed->of(first_part + i) : std::span<const ListedPartitions::Partition>();
+        for (const auto& one : partitions) append({part.keyspace, part.table, one.serialized}, one.key);
+        if (partitions.empty()) append(effect_row(part, piece.values), {});
     }
+}
+
+}  // namespace
+
+EffectShare share_of(const sync::Effect& whole, std::span<const Piece> pieces, const Scopes& scopes,
+                     routing::ScopeId scope) {
+    using State = sync::Effect::State;
+    EffectShare share{{whole.state, whole.sequence}};
+    share.effect.is_reordered = whole.is_reordered;
+    if (whole.writes.empty()) return share;
+    std::size_t next_write = 0;
+    const auto take_next = [&](std::span<const routing::ScopeId> owners) {
+        const auto position = next_write++;
+        if (std::ranges::find(owners, scope) == owners.end()) return;
+        const auto& write = share.effect.writes.emplace_back(whole.writes[position]);
+        share.positions.push_back(position);
+        if (owners.size() == 1 || write.kind == sync::EffectWrite::Kind::idempotent) return;
+        if (share.effect.state != State::in_doubt)
+            share.effect.state = owners.front() == scope ? State::approximate : State::in_doubt;
+    };
+    const ListedPartitions listed(pieces);
+    std::size_t next_part = 0;
+    for (const auto& piece : pieces) {
+        for (const auto& part : piece.plan->parts) {
+            const auto owners = owners_of(part, piece.values, scopes);
+            const auto partitions = listed.of(next_part++);
+            for (const auto& one : partitions) take_next(one.owner ? std::span(&*one.owner, 1) : std::span(owners));
+            if (partitions.empty()) take_next(owners);
+        }
+    }
+    return share;
+}
+
+std::vector<sync::EffectWrite> effect_rows(std::span<const Piece> pieces) {
+    std::vector<sync::EffectWrite> writes;
+    const ListedPartitions listed(pieces);
+    std::size_t next_part = 0;
+    for (const auto& piece : pieces) {
+        for (const auto& part : piece.plan->parts) {
+            const auto partitions = listed.of(next_part++);
+            for (const auto& one : partitions) writes.push_back({.row = {part.keyspace, part.table, one.serialized}});
+            if (partitions.empty()) writes.push_back({.row = effect_row(part, piece.values)});
+        }
+    }
+    return writes;
+}
+
+std::vector<sync::EffectWrite> effect_writes(std::span<const Piece> pieces, std::int64_t timestamp) {
+    std::vector<sync::EffectWrite> writes;
+    const ListedPartitions listed(pieces);
+    std::size_t next_part = 0;
+    for (const auto& piece : pieces) {
+        append_writes(piece, timestamp, &listed, next_part, writes);
+        next_part += piece.plan->parts.size();
+    }
+    return writes;
+}
+
+void append_effect_writes(const Piece& piece, std::int64_t timestamp, std::vector<sync::EffectWrite>& out) {
+    append_writes(piece, timestamp, nullptr, 0, out);
 }
 
 }  // namespace penumbra::proxy

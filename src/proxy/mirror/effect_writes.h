@@ -9,16 +9,18 @@
 
 namespace penumbra::proxy {
 
-/// Appends one write without a statement for each part of the piece's plan.
-void append_effect_rows(const Piece& piece, std::vector<sync::EffectWrite>& out);
-
 /// Appends one write for each part of the piece's plan. A timestamp in the text wins over `timestamp`.
 void append_effect_writes(const Piece& piece, std::int64_t timestamp, std::vector<sync::EffectWrite>& out);
+
+/// The same for the journal, where each of the ListedPartitions has a write of its own.
+std::vector<sync::EffectWrite> effect_writes(std::span<const Piece> pieces, std::int64_t timestamp);
+/// Those writes without their statements.
+std::vector<sync::EffectWrite> effect_rows(std::span<const Piece> pieces);
 
 /// What one scope's journal entries carry of an effect.
 struct EffectShare {
     sync::Effect effect;
-    std::vector<std::size_t> parts = {};  ///< for each write, its position among the parts of the request
+    std::vector<std::size_t> positions = {};  ///< for each write, its position in the whole effect
 };
 
 /// A failover applies each scope's entries on its own, so a write must be in one share only. A list or counter change

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <unordered_map>
 
+#include "base/capacities.h"
 #include "base/inject.h"
 #include "proxy/mirror/conditional_write.h"
 #include "proxy/plan/collection_effect.h"
@@ -29,7 +30,7 @@ sync::Effect effect_of(const ClientRequest& request, const WriteOutcome& outcome
         const bool has_same_values = is_applied && !risks.is_backdated;
         if (has_same_values && !outcome.overlaps_list_write) return effect;
         effect.is_reordered = has_same_values;
-        for (const auto& piece : request.pieces) append_effect_rows(piece, effect.writes);
+        effect.writes = effect_rows(request.pieces);
         return effect;
     }
     auto timestamp = effect_timestamp(request, outcome.conditional, timestamps);
@@ -46,7 +47,7 @@ sync::Effect effect_of(const ClientRequest& request, const WriteOutcome& outcome
                (outcome.conditional && !outcome.conditional->is_ordered())) {
         effect.state = State::approximate;
     }
-    for (const auto& piece : request.pieces) append_effect_writes(piece, timestamp, effect.writes);
+    effect.writes = effect_writes(request.pieces, timestamp);
     return effect;
 }
 
@@ -88,6 +89,18 @@ std::vector<RingRange> ring_ranges(const ClientRequest& request, Bytes& scratch)
     return ranges;
 }
 
+JournalEntries::JournalEntries(const ClientRequest& request, const WriteOutcome& outcome, const Clock& clock,
+                               Bytes& buffer)
+    : request_(request), outcome_(outcome), clock_(clock), buffer_(buffer), listed_(request.pieces) {
+    if (listed_.is_past_limits()) count_exceeded(Capacity::listed_partitions);
+}
+
+std::size_t JournalEntries::count(const Entries& entries, const Scopes& scopes) {
+    std::size_t appends = 0;
+    for (const auto& entry : entries) appends += entry.owner ? 1 : scopes.size();
+    return appends;
+}
+
 BytesView JournalEntries::statement(PendingForm form, const ProxyOptions& options, cql::FrameEdit& edit) {
     buffer_.clear();
     sync::OwedStatementWriter writer(buffer_, outcome_.acceptance, request_.required_keyspace(),
@@ -99,13 +112,13 @@ BytesView JournalEntries::statement(PendingForm form, const ProxyOptions& option
         writer.add_prepared({text.id, text.text_for_clusters(), text.keyspace});
     }
     writer.close_prepared();
+    std::size_t next_part = 0;
     for (const auto& piece : request_.pieces) {
         for (const auto& part : piece.plan->parts) {
-            // Such a write may get a follow-up, which a switch can pass only if it names partitions.
-            const auto listed = form == PendingForm::for_both ? listed_partitions(piece, part) : std::vector<Bytes>();
+            const auto listed = listed_.of(next_part++);
             for (const auto& partition : listed) {
                 writer.begin_row(part.keyspace, part.table);
-                Writer(buffer_).raw(partition);
+                Writer(buffer_).raw(partition.serialized);
                 writer.end_row({});
             }
             if (!listed.empty()) continue;
@@ -129,21 +142,21 @@ BytesView JournalEntries::statement(PendingForm form, const ProxyOptions& option
 }
 
 JournalEntries::Entries JournalEntries::resyncs(EffectShare share) {
-    std::vector<std::size_t> entry_of_part;
-    auto entries = encode_resyncs(share.parts.empty() ? nullptr : &entry_of_part);
+    std::vector<std::size_t> entry_of_write;
+    auto entries = encode_resyncs(&entry_of_write);
     std::vector<sync::Effect> effects(entries.size());
     for (auto& one : effects) {
         one = {share.effect.state, sync::next_effect_sequence()};
         one.is_reordered = share.effect.is_reordered;
     }
-    for (std::size_t at = 0; at < share.parts.size(); ++at)
-        effects[entry_of_part[share.parts[at]]].writes.push_back(std::move(share.effect.writes[at]));
+    for (std::size_t at = 0; at < share.positions.size(); ++at)
+        effects[entry_of_write[share.positions[at]]].writes.push_back(std::move(share.effect.writes[at]));
     const Bytes plain = buffer_;
     buffer_.clear();
     for (std::size_t i = 0; i < entries.size(); ++i) {
         const auto at = buffer_.size();
         sync::encode_with_effect(BytesView(plain).subspan(entries[i].at, entries[i].size), effects[i], buffer_);
-        entries[i] = {at, buffer_.size() - at};
+        entries[i] = {at, buffer_.size() - at, entries[i].owner};
     }
     return entries;
 }
@@ -176,51 +189,38 @@ void JournalEntries::add_hidden_writes(Entries& entries, sync::ElementTimes elem
     }
 }
 
-std::vector<Bytes> JournalEntries::listed_partitions(const Piece& piece, const PlanPart& part) {
-    std::vector<Bytes> partitions;
-    if (part.key_lists.empty() || listed_ >= kMostCombinations || INJECT("proxy.resync_table_for_list"))
-        return partitions;
-    for_each_combination(part.key_lists, piece.values, [&](std::span<const BytesView> key) {
-        // No cluster has a row with a key that is too long or empty.
-        if (Bytes one; cql::append_partition_key(key, one) && !one.empty()) partitions.push_back(std::move(one));
-    });
-    // Each scope gets all entries, and passes over the partitions of the others.
-    const auto entries = partitions.size() * request_.scopes.size();
-    if (entries > kMostCombinations) return {};
-    listed_ += entries;
-    return partitions;
-}
-
-JournalEntries::Entries JournalEntries::encode_resyncs(std::vector<std::size_t>* entry_of_part) {
+JournalEntries::Entries JournalEntries::encode_resyncs(std::vector<std::size_t>* entry_of_write) {
     const auto first_read = first_read_level(request_, outcome_.primary.outcome);
+    const auto scopes = pending_scopes(request_);
     Entries entries;
     std::unordered_map<std::string, std::size_t> entry_of_rows;  // stays empty for a single statement
     const bool may_repeat = request_.pieces.size() > 1 || request_.pieces.front().plan->parts.size() > 1;
     buffer_.clear();
-    listed_ = 0;
-    const auto end_entry = [&](std::size_t at) {
-        const Entry added{at, buffer_.size() - at};
+    const auto end_entry = [&](std::size_t at, std::optional<routing::ScopeId> owner) {
+        if (owner && std::ranges::find(scopes, *owner) == scopes.end()) owner.reset();
+        const Entry added{at, buffer_.size() - at, owner};
         auto entry = entries.size();
         if (may_repeat) entry = entry_of_rows.try_emplace(std::string(text_of(payload(added))), entry).first->second;
-        if (entry_of_part) entry_of_part->push_back(entry);
+        if (entry_of_write) entry_of_write->push_back(entry);
         if (entry < entries.size()) {
             buffer_.resize(at);
         } else {
             entries.push_back(added);
         }
     };
+    std::size_t next_part = 0;
     for (const auto& piece : request_.pieces) {
         for (const auto& part : piece.plan->parts) {
-            const auto listed = entry_of_part ? std::vector<Bytes>() : listed_partitions(piece, part);
+            const auto listed = listed_.of(next_part++);
             for (const auto& partition : listed) {
                 const auto at = buffer_.size();
-                sync::encode_owed_resync({part.keyspace, part.table, partition, first_read}, buffer_);
-                end_entry(at);
+                sync::encode_owed_resync({part.keyspace, part.table, partition.serialized, first_read}, buffer_);
+                end_entry(at, partition.owner);
             }
             if (!listed.empty()) continue;
             const auto at = buffer_.size();
             append_resync(piece, part, clustering_key(part, piece.values), first_read);
-            end_entry(at);
+            end_entry(at, std::nullopt);
         }
     }
     return entries;

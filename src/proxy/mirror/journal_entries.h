@@ -8,6 +8,7 @@
 
 #include "cql/protocol/frame_edit.h"
 #include "proxy/mirror/effect_writes.h"
+#include "proxy/mirror/listed_partitions.h"
 #include "proxy/mirror/write_outcome.h"
 #include "proxy/shard/proxy_options.h"
 #include "proxy/shard/timestamps.h"
@@ -50,11 +51,17 @@ class JournalEntries {
     struct Entry {
         std::size_t at;
         std::size_t size;
+        /// The only scope that gets it. Any other entry is for all scopes, and each passes over the others' rows.
+        std::optional<routing::ScopeId> owner = {};
+
+        bool is_for(routing::ScopeId scope) const { return !owner || owner == scope; }
     };
     using Entries = boost::container::small_vector<Entry, 4>;
 
-    JournalEntries(const ClientRequest& request, const WriteOutcome& outcome, const Clock& clock, Bytes& buffer)
-        : request_(request), outcome_(outcome), clock_(clock), buffer_(buffer) {}
+    JournalEntries(const ClientRequest& request, const WriteOutcome& outcome, const Clock& clock, Bytes& buffer);
+
+    /// How many appends these entries take. It is not 0 for the request's pending_scopes().
+    static std::size_t count(const Entries& entries, const Scopes& scopes);
 
     /// The request as a replay sends it. `edit` is scratch space.
     BytesView statement(PendingForm form, const ProxyOptions& options, cql::FrameEdit& edit);
@@ -69,11 +76,8 @@ class JournalEntries {
     BytesView payload(const Entry& entry) const { return BytesView(buffer_).subspan(entry.at, entry.size); }
 
   private:
-    /// `entry_of_part` gets the index of the entry for each part, unless it is null. A part then has one entry.
-    Entries encode_resyncs(std::vector<std::size_t>* entry_of_part);
-    /// The serialized keys of the partitions that a part names with IN. Empty if it has no such list, or if the request
-    /// has named too many or has several scopes.
-    std::vector<Bytes> listed_partitions(const Piece& piece, const PlanPart& part);
+    /// `entry_of_write` gets the index of the entry for each of the effect_rows(), unless it is null.
+    Entries encode_resyncs(std::vector<std::size_t>* entry_of_write);
     /// An empty `row` stands for the whole partition.
     void append_resync(const Piece& piece, const PlanPart& part, const ClusteringKey& row,
                        std::optional<cql::Consistency> first_read);
@@ -82,7 +86,7 @@ class JournalEntries {
     const WriteOutcome& outcome_;
     const Clock& clock_;
     Bytes& buffer_;
-    std::size_t listed_ = 0;  ///< the results of listed_partitions()
+    const ListedPartitions listed_;
 };
 
 }  // namespace penumbra::proxy

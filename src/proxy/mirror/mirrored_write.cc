@@ -74,6 +74,12 @@ bool MirroredWrite::run() {
     if (!is_on_both()) [[unlikely]] {
         // The request stays open until then, so a crash cannot lose the follow-up unnoticed.
         const auto last = outcome();
+        // A switch waits for the follow-up of this write. More writes of its kind must not extend that wait.
+        if (last.is_refused_for_good && last.shadow.outcome == LegOutcome::unknown &&
+            !INJECT("proxy.shadow_refused_writes")) {
+            for (const auto& piece : request_.pieces)
+                piece.plan->follows_primary_until = Shard::here().now() + sync::FollowUps::kPatience;
+        }
         if (may_arrive_late(request_, last, pending_.are_ranges()) && pending_.append_follow_ups(last)) return false;
     }
     if (request_.traits.inserts_key_only && primary_.is_ok() && !shadow_.was_without_effect() && !pending_.are_ranges())

@@ -79,9 +79,11 @@ std::size_t append_follow_ups_ahead(ShardServices& shard, const ClientRequest& r
         Bytes payload;
         encode_early_footprint(request, payload);
         Writer(payload).raw(builder.payload(entry));
-        for (const auto scope : scopes) follow_ups.append(shadow, scope, follow_ups.terms(), BytesView(payload), done);
+        for (const auto scope : scopes) {
+            if (entry.is_for(scope)) follow_ups.append(shadow, scope, follow_ups.terms(), BytesView(payload), done);
+        }
     }
-    return entries.size() * scopes.size();
+    return JournalEntries::count(entries, scopes);
 }
 
 bool PendingEntries::append_intents() {
@@ -93,12 +95,13 @@ bool PendingEntries::append_intents() {
     const WriteOutcome unsent;
     JournalEntries builder(request_, unsent, Shard::here().clock(), shard_.scratch());
     const auto entries = builder.resyncs();
-    progress_.intents_in_flight = entries.size() * scopes.size();
+    progress_.intents_in_flight = JournalEntries::count(entries, scopes);
     // A crash brings back the intents of acknowledged writes too. They must not explain writes that a primary has lost.
     head_.clear();
     if (!INJECT("proxy.intent_explains_loss")) sync::Footprint{0, 0, false}.append_to(head_);
     for (const auto scope : scopes) {
         for (const auto& entry : entries) {
+            if (!entry.is_for(scope)) continue;
             shard_.context().journal->append(
                 stream, scope.value(), {head_, builder.payload(entry)},
                 [this](Result<journal::EntryId> appended) { on_intent(std::move(appended)); });
@@ -168,9 +171,11 @@ void PendingEntries::append_resyncs(const WriteOutcome& outcome) {
             builder.add_hidden_writes(entries, sync::element_times(shard_.session(outcome.primary.side)),
                                       Shard::here().now(), shard_.timestamps());
         }
-        if (scope == scopes.front()) progress_.appends_in_flight = entries.size() * scopes.size();
+        if (scope == scopes.front()) progress_.appends_in_flight = JournalEntries::count(entries, scopes);
         // The statements go first, because the resyncs of their rows wait for them.
-        for (const auto& entry : std::views::reverse(entries)) append_payload(scope, builder.payload(entry));
+        for (const auto& entry : std::views::reverse(entries)) {
+            if (entry.is_for(scope)) append_payload(scope, builder.payload(entry));
+        }
     }
 }
 
@@ -236,24 +241,29 @@ void PendingEntries::append_ranges() {
 /// release of a lock, keeps the known expiry.
 void PendingEntries::note_row_marker_expiries() const {
     auto& expiries = shard_.context().range_orders->ends();
-    const auto now = Shard::here().clock().wall_micros() / 1'000'000;
+    const auto micros = Shard::here().clock().wall_micros();
+    const auto now = micros / 1'000'000;
     const bool is_applied = progress_.primary.outcome == LegOutcome::ok;
     for (const auto& piece : request_.pieces) {
         for (const auto& part : piece.plan->parts) {
             const auto resync = part.key_only ? key_only_order(part, piece.values, {}, now) : std::nullopt;
-            if (resync) {
-                using enum sync::KeyOnlyEnds::Sure;
-                if (expiries.add(*resync, is_applied ? yes : no, now)) continue;
-                for (const auto scope : pending_scopes(request_)) {
-                    if (INJECT("proxy.lose_ttl_silently")) break;
-                    expiries.lose(scope);
-                    shard_.context().observations->add(sync::Observation::lost_ttls_of(scope), resync->expires);
-                }
-            } else if (is_applied && !expiries.is_empty()) {
-                sync::OwedResync rows{part.keyspace, part.table};
+            if (!resync && (!is_applied || (!part.key_only && expiries.is_empty()))) continue;
+            auto rows = resync.value_or(sync::OwedResync{part.keyspace, part.table});
+            if (!resync) {
                 append_partition_key(part, piece.values, rows.partition_key);
                 for (const auto column : clustering_key(part, piece.values)) rows.clustering.push_back(copy_of(column));
+            }
+            if (!part.key_only || rows.partition_key.empty() || rows.clustering.size() != part.clustering.size()) {
                 expiries.forget(rows);
+                continue;
+            }
+            const auto of_frame = request_.is_conditional() ? micros : request_.write_timestamp();
+            const auto written = oldest_timestamp(*piece.plan, piece.values, of_frame).value_or(of_frame);
+            if (expiries.add(rows, is_applied ? std::optional(written) : std::nullopt, now)) continue;
+            for (const auto scope : pending_scopes(request_)) {
+                if (INJECT("proxy.lose_ttl_silently")) break;
+                expiries.lose(scope);
+                shard_.context().observations->add(sync::Observation::lost_ttls_of(scope), rows.expires);
             }
         }
     }
@@ -317,7 +327,7 @@ bool PendingEntries::append_follow_ups(const WriteOutcome& outcome) {
     terms.is_refused = outcome.is_refused_for_good && outcome.shadow.outcome == LegOutcome::unknown;
     JournalEntries builder(request_, outcome, Shard::here().clock(), shard_.scratch());
     const auto entries = builder.resyncs();
-    progress_.follow_ups_in_flight = INJECT("proxy.forget_follow_up") ? 0 : entries.size() * scopes.size();
+    progress_.follow_ups_in_flight = INJECT("proxy.forget_follow_up") ? 0 : JournalEntries::count(entries, scopes);
     if (progress_.follow_ups_in_flight == 0U) return false;
     const auto on_response = [this](bool is_stored) {
         if (!is_stored) keep_write(WriteRecord::State::open);
@@ -327,8 +337,10 @@ bool PendingEntries::append_follow_ups(const WriteOutcome& outcome) {
         head_.clear();
         footprint_of(request_, outcome).append_to(head_);
         Writer(head_).raw(builder.payload(entry));
-        for (const auto scope : scopes)
+        for (const auto scope : scopes) {
+            if (!entry.is_for(scope)) continue;
             follow_ups.append(routing::other(outcome.primary.side), scope, terms, BytesView(head_), on_response);
+        }
     }
     return true;
 }

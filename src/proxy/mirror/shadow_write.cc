@@ -70,7 +70,10 @@ void ShadowWrite::begin() {
     if (mirroring == Mirroring::exact) [[likely]] {
         // No read shows the TTL of a row marker, so a resync could not take back an INSERT that the primary refuses.
         const bool is_hidden = request_.traits.inserts_key_only && !INJECT("proxy.shadow_refused_marker");
-        state_.follows_primary = !is_authorized() || deletes_copied_rows() || is_hidden;
+        const bool was_refused = std::ranges::any_of(request_.pieces, [](const Piece& piece) {
+            return piece.plan->follows_primary_until > Shard::here().now();
+        });
+        state_.follows_primary = !is_authorized() || deletes_copied_rows() || is_hidden || was_refused;
         return;
     }
     state_.compares_lists = adds_to_lists(request_, nullptr) && (is_old || !overwrites_lists_only());
@@ -187,7 +190,9 @@ void ShadowWrite::send() {
 }
 
 bool ShadowWrite::is_deferred(routing::Side shadow) const {
-    const auto defers = [&](routing::ScopeId scope) { return shard_.gate(scope).defers_counters_for == shadow; };
+    const auto defers = [&](routing::ScopeId scope) {
+        return shard_.gate(scope).catch_up.defers_counters_for == shadow;
+    };
     return request_.traits.mirroring == Mirroring::once && request_.is_counter() &&
            std::ranges::any_of(request_.scopes, defers) && !is_strict();
 }

@@ -98,7 +98,7 @@ class ShadowWrite {
     /// Whether the shadow may get the write now: as the client's own user, or with an acceptance.
     bool is_authorized() const;
     bool deletes_copied_rows() const;
-    /// See DataPlane::defer_counters().
+    /// See CatchUpMode::defers_counters_for.
     bool is_deferred(routing::Side shadow) const;
     /// Whether both clusters end up with equal lists if they take the write.
     bool overwrites_lists_only() const;

@@ -141,10 +141,10 @@ struct Plan {
     bool is_conditional = false;
     /// The order of list elements depends on when the write arrives. An overwrite at a current timestamp does not.
     bool orders_lists = false;
-    bool deletes_rows = false;   ///< see PlanPart
+    bool deletes_rows = false;      ///< see PlanPart
     bool inserts_key_only = false;  ///< see PlanPart::key_only
     bool removes_cells = false;     ///< see PlanPart::cell_removal
-    bool deletes_range = false;  ///< such a DELETE may cover several rows of a partition
+    bool deletes_range = false;     ///< such a DELETE may cover several rows of a partition
     /// It may write with a TTL, which each cluster counts from the moment at which it applies the write.
     bool may_expire = false;
     /// Another cluster may compute other values from it.
@@ -157,6 +157,8 @@ struct Plan {
     mutable bool condition_noted = false;
     /// When the shard last reported it as an Observation::Kind::late_write, and with which age in seconds.
     mutable std::int64_t late_noted_at = 0, late_noted_age = 0;
+    /// Until then the shard sends it to the shadow only after the primary's result: see MirroredWrite::run().
+    mutable SteadyTime follows_primary_until = {};
     /// Our grammar does not cover it to its end: what its text does beyond what was found is not known.
     bool not_understood = false;
     /// INSERT JSON .. IF NOT EXISTS: every ScyllaDB so far takes it and passes over the condition.

@@ -9,6 +9,7 @@
 
 #include "base/clock.h"
 #include "base/result.h"
+#include "proxy/shard/catch_up_mode.h"
 #include "proxy/shard/write_patience.h"
 #include "proxy/stats/traffic.h"
 #include "routing/phase.h"
@@ -122,9 +123,9 @@ class ScopeGate {
 
     /// Set while the hold is for a change of the primary. release() clears it.
     std::optional<SlowWrites> handing_over;
-    /// See DataPlane::watch() and DataPlane::defer_counters().
+    /// See DataPlane::watch() and DataPlane::set_catch_up().
     sync::WatchedRowsPtr watched;
-    std::optional<routing::Side> defers_counters_for;
+    CatchUpMode catch_up;
 
   private:
     struct Occupant {

@@ -49,18 +49,33 @@ bool lacks_schema_change(const SplitRequest& request, Side side) {
                                                          table && table->is_view ? table->base : part.table);
 }
 
-/// Whether a write to the read's rows timed out on `side` while that was the primary. It may have arrived there after
-/// the switch, and its follow-up will then remove it. This looks into the journal only within `late-writes` of a
-/// switch.
-bool may_show_late_write(const SplitRequest& request, routing::ScopeId scope, Side side) {
+sync::Rows rows_read_by(const SplitRequest& request) {
     const auto& part = read_part(request);
     const auto& schema = request.pieces.front().plan->router->schema();
     const auto* table = schema ? schema->table(part.keyspace, part.table) : nullptr;
     const bool is_view = table != nullptr && table->is_view;
     sync::Rows rows{part.keyspace, is_view ? table->base : part.table};
     if (!is_view) append_partition_key(part, request.pieces.front().values, rows.partition_key);
-    return request.shard.context().follow_ups->rows().has_follow_up(routing::other(side), scope, rows) &&
+    return rows;
+}
+
+/// Whether a write to the read's rows timed out on `side` while that was the primary. It may have arrived there after
+/// the switch, and its follow-up will then remove it. This looks into the journal only within `late-writes` of a
+/// switch.
+bool may_show_late_write(const SplitRequest& request, routing::ScopeId scope, Side side) {
+    return request.shard.context().follow_ups->rows().has_follow_up(routing::other(side), scope,
+                                                                    rows_read_by(request)) &&
            !INJECT("proxy.read_late_write_from_shadow");
+}
+
+/// Whether the read's own rows have no pending write from before it. Later writes have ids from `first_later`.
+bool has_rows_in_step(const SplitRequest& request, routing::ScopeId scope, Side side, std::int64_t started,
+                      journal::EntryId first_later) {
+    const auto& context = request.shard.context();
+    // The index knows an entry only when its request has ended.
+    return context.journal->first_under_way(sync::write_stream(side), scope.value()) >= first_later &&
+           !context.follow_ups->rows().has_pending(side, scope, rows_read_by(request), started) &&
+           !INJECT("proxy.read_awaits_other_tables");
 }
 
 std::string read_refusal(const SplitRequest& request, std::string_view why) {
@@ -71,7 +86,7 @@ std::string read_refusal(const SplitRequest& request, std::string_view why) {
         part.keyspace, part.table, why, request.shard.router()->tenant_column_of(part.keyspace, part.table));
 }
 
-/// Waits until `side` has every acknowledged write of the read's scopes. Returns false if it does not get them in time,
+/// Waits until `side` has every acknowledged write of the read's rows. Returns false if it does not get them in time,
 /// or if it is a shadow that is not proven whole.
 ///
 /// A resync waits for the requests that were in flight before it. So the read sees no part of a newer resync, but has
@@ -79,6 +94,7 @@ std::string read_refusal(const SplitRequest& request, std::string_view why) {
 Task<bool> catches_up(SplitRequest* request, Side side) {
     const auto& clock = Shard::here().clock();
     const auto started = clock.wall_micros();
+    const auto first_later = request->shard.context().journal->next_id();
     // A refusal costs the application its whole read, so a shadow that is up gets half of the request's time.
     const auto& options = request->shard.options();
     const bool is_up = request->shard.context().cluster(side).is_connected();
@@ -102,8 +118,10 @@ Task<bool> catches_up(SplitRequest* request, Side side) {
             const auto pending =
                 request->shard.context().journal->owed_of(static_cast<std::uint8_t>(side), route.scope.value());
             if (pending.set_aside > 0) co_return false;  // A rejected write waits for an operator.
-            const bool are_all_newer = pending.oldest_appended_at > started && pending.tagged(sync::tag::kRange) == 0;
-            if (pending.entries == 0 || are_all_newer) break;
+            // A range also stands for the writes since it was appended.
+            const bool has_ranges = pending.tagged(sync::tag::kRange) > 0;
+            if (pending.entries == 0 || (!has_ranges && pending.oldest_appended_at > started)) break;
+            if (!has_ranges && has_rows_in_step(*request, route.scope, side, started, first_later)) break;
             if (by.passed(clock.now())) co_return false;
             const bool delays_others = std::ranges::any_of(routes, is_awaited);
             request->starts_over |= has_waited && delays_others;

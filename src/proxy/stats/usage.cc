@@ -5,6 +5,7 @@
 #include <functional>
 #include <string_view>
 
+#include "base/capacities.h"
 #include "base/inject.h"
 #include "cql/language/parser.h"
 
@@ -208,8 +209,10 @@ void Usage::add_demand(const Demand& demand) {
         demand.seen_at.time_since_epoch() / std::max<Nanos>(window_.value_or(Nanos::max()) / 2, Seconds(1));
     DemandKey key(demand.table, demand.user, demand.measure,
                   is_level(demand.measure) ? static_cast<std::int64_t>(demand.amount) : period);
-    if (is_full() && !demands_.contains(key) && (!sweep(demand.seen_at) || is_full()))
+    if (is_full() && !demands_.contains(key) && (!sweep(demand.seen_at) || is_full())) {
+        count_exceeded(Capacity::guardrail_demands);
         return add_gap({UsageGap::Kind::statements, demand.table, demand.seen_at});
+    }
     auto& entry = demands_[std::move(key)];
     touch(entry, demand.seen_at);
     if (demand.amount <= entry.amount) return;

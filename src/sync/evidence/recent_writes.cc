@@ -5,6 +5,7 @@
 #include <tuple>
 
 #include "base/assert.h"
+#include "base/capacities.h"
 #include "base/inject.h"
 #include "cql/types/token.h"
 
@@ -94,6 +95,7 @@ const UnsyncedWrites& RecentWrites::retain(routing::Side side) {
     auto& own = of(side);
     auto& unsynced = own.unsynced;
     own.retained_at = now();
+    const auto forgotten_before = own.forgotten_until;
     // A shard reads its clock once for each turn of its loop.
     const auto from = std::exchange(own.read_until, now() - 1);
     const auto contents = memory_->read(std::exchange(own.has_witnesses, true) ? from : 0);
@@ -105,6 +107,7 @@ const UnsyncedWrites& RecentWrites::retain(routing::Side side) {
         own.forgotten_until = now();
     }
     unsynced.is_complete = own.forgotten_until < unsynced.since;
+    if (!unsynced.is_complete && own.forgotten_until > forgotten_before) count_exceeded(Capacity::recent_writes);
     return unsynced;
 }
 

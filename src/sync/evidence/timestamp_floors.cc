@@ -4,6 +4,7 @@
 #include <charconv>
 #include <functional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "base/capacities.h"
@@ -15,19 +16,16 @@ namespace {
 
 constexpr std::int64_t kSecond = 1'000'000;
 constexpr auto kHighestFloor = 2 * TimestampFloors::kMostSkew;
+static_assert(kHighestFloor < RisingTimestamp::kMostAhead);
 /// Of each cluster. This bounds the bytes that a switch adds to the state.
 constexpr std::size_t kRecordedStrays = 256;
+/// Stands for the number of a slot. Earlier releases read it as slot 0.
+constexpr std::string_view kAllSlots = "all";
 
-/// A floor that is too far ahead comes from a clock that has been set back since. It no longer counts.
-std::int64_t floor_in(const std::atomic<std::int64_t>& stored, std::int64_t now) {
-    const auto floor = stored.load();
-    return floor > now + 2 * kHighestFloor ? 0 : floor;
-}
-
-void lift(std::atomic<std::int64_t>& stored, std::int64_t timestamp, std::int64_t now) {
-    auto before = stored.load();
-    while (floor_in(stored, now) < timestamp && !stored.compare_exchange_weak(before, timestamp)) {
-    }
+/// Nothing is known of a time that is far ahead, since the clock has been set back.
+std::int64_t time_in(const std::atomic<std::int64_t>& stored, std::int64_t now) {
+    const auto time = stored.load();
+    return time > now + RisingTimestamp::kMostAhead ? 0 : time;
 }
 
 std::int64_t number_in(const Observation& observation) {
@@ -44,9 +42,18 @@ void TimestampFloors::recall(std::int64_t now) {
         if (at / kPeriod + 1 >= now / kPeriod) raise_lead(std::min(number_in(observation) * kSecond, kMostSkew), now);
     }
     for (const auto side : routing::kSides) {
-        // The number of a slot is one of its tokens.
-        for (const auto& [observation, timestamp] : observations_->of_table(Observation::stray_on(side), {}, {}))
-            add_stray(side, cql::Token(number_in(observation)), timestamp, now);
+        auto& strays = strays_[static_cast<std::size_t>(side)];
+        for (const auto& [observation, timestamp] : observations_->of_table(Observation::stray_on(side), {}, {})) {
+            if (timestamp > now + kMostSkew) continue;
+            if (observation.shape == kAllSlots) {
+                strays.of_all.lift(timestamp, now);
+            } else {
+                const auto slot = static_cast<std::size_t>(number_in(observation)) % TimestampSlots::kSlots;
+                strays.slots.lift_slot(slot, timestamp, now);
+            }
+            strays.latest.lift(timestamp, now);
+            highest_.lift(timestamp, now);
+        }
     }
 }
 
@@ -57,12 +64,18 @@ void TimestampFloors::record_strays(std::uint64_t epoch, std::int64_t now) {
         observations_->erase_if([kind](const Observation& one) { return one.kind == kind; });
         if (!has_strays(side, now)) continue;
         std::vector<std::pair<std::int64_t, std::size_t>> recent;
-        for (std::size_t at = 0; at < kSlots; ++at) {
-            const auto timestamp = floor_in(on(side).slots[at], now);
+        for (std::size_t at = 0; at < TimestampSlots::kSlots; ++at) {
+            const auto timestamp = on(side).slots.of_slot(at, now);
             if (timestamp > now - kMostSkew) recent.emplace_back(timestamp, at);
         }
         std::ranges::sort(recent, std::greater());
-        recent.resize(std::min({recent.size(), kRecordedStrays, capacities().observations_per_kind}));
+        auto of_all = on(side).of_all.get(now);
+        if (const auto most = std::min(kRecordedStrays, capacities().observations_per_kind - 1); recent.size() > most) {
+            count_exceeded(Capacity::recorded_strays);
+            of_all = std::max(of_all, recent[most].first);
+            recent.resize(most);
+        }
+        if (of_all > now - kMostSkew) observations_->add({kind, {}, {}, std::string(kAllSlots)}, of_all);
         for (const auto& [timestamp, at] : recent) observations_->add({kind, {}, {}, std::to_string(at)}, timestamp);
     }
 }
@@ -97,36 +110,41 @@ std::int64_t TimestampFloors::lead(std::int64_t now) const {
 
 void TimestampFloors::raise(std::optional<cql::Token> token, std::int64_t timestamp, std::int64_t now) {
     timestamp = std::min(timestamp, now + kHighestFloor);
-    lift(token ? floors_[slot(*token)] : of_all_, timestamp, now);
-    lift(highest_, timestamp, now);
+    if (token) {
+        floors_.lift(*token, timestamp, now);
+    } else {
+        of_all_.lift(timestamp, now);
+    }
+    highest_.lift(timestamp, now);
 }
 
 std::int64_t TimestampFloors::highest(std::int64_t shadow_since, std::int64_t now) const {
-    return std::max(floor_in(highest_, now), std::max(shadow_since, floor_in(began_at_, now)) + lead(now));
+    return std::max(highest_.get(now), std::max(shadow_since, time_in(began_at_, now)) + lead(now));
 }
 
 bool TimestampFloors::is_below(std::optional<cql::Token> token, std::int64_t timestamp, std::int64_t shadow_since,
                                std::int64_t now) const {
     // Most writes are above every floor, and their slot would be a cache miss.
-    if (timestamp <= highest_.load()) {
-        const auto floor = std::max(floor_in(of_all_, now), token ? floor_in(floors_[slot(*token)], now) : 0);
+    if (timestamp <= highest_.stored()) {
+        const auto floor = std::max(of_all_.get(now), token ? floors_.of(*token, now) : 0);
         if (floor > 0 && timestamp <= floor) return true;
     }
-    return shadow_since > 0 && timestamp < std::max(shadow_since, floor_in(began_at_, now)) + lead(now);
+    return shadow_since > 0 && timestamp < std::max(shadow_since, time_in(began_at_, now)) + lead(now);
 }
 
 void TimestampFloors::add_stray(routing::Side side, cql::Token token, std::int64_t timestamp, std::int64_t now) {
     if (timestamp > now + kMostSkew) return;
     auto& strays = strays_[static_cast<std::size_t>(side)];
-    lift(strays.slots[slot(token)], timestamp, now);
-    lift(strays.latest, timestamp, now);
-    lift(highest_, timestamp, now);
+    strays.slots.lift(token, timestamp, now);
+    strays.latest.lift(timestamp, now);
+    highest_.lift(timestamp, now);
 }
 
 bool TimestampFloors::is_below_stray(routing::Side side, cql::Token token, std::int64_t timestamp,
                                      std::int64_t now) const {
     // A driver's retry of the failed write has the same timestamp, and passes.
-    return timestamp >= now - kMostSkew && timestamp < floor_in(on(side).slots[slot(token)], now);
+    return timestamp >= now - kMostSkew &&
+           timestamp < std::max(on(side).of_all.get(now), on(side).slots.of(token, now));
 }
 
 }  // namespace penumbra::sync

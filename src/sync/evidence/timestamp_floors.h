@@ -10,6 +10,7 @@
 #include "cql/types/token.h"
 #include "routing/phase.h"
 #include "sync/evidence/observations.h"
+#include "sync/evidence/timestamp_slots.h"
 
 namespace penumbra::sync {
 
@@ -17,7 +18,7 @@ namespace penumbra::sync {
 ///
 /// A repair, a conditional write or a refused write leaves timestamps on the shadow that the primary does not have. The
 /// *floor* of a partition is the latest timestamp on either side of that difference. A write above it wins on both
-/// clusters. The proxy has the rows of any other write compared. Partitions share floors, which only adds comparisons.
+/// clusters. The proxy has the rows of any other write compared.
 ///
 /// A *stray* timestamp is one that the shadow got from a failed write or from a repair's own clock. Nothing can lower
 /// it. Once that cluster is the primary, it would hide an earlier-dated write, so the proxy refuses such a write.
@@ -58,19 +59,17 @@ class TimestampFloors {
 
     void add_stray(routing::Side side, cql::Token token, std::int64_t timestamp, std::int64_t now);
     /// If this is false, is_below_stray() is false for every write.
-    bool has_strays(routing::Side side, std::int64_t now) const { return on(side).latest > now - kMostSkew; }
+    bool has_strays(routing::Side side, std::int64_t now) const { return on(side).latest.get(now) > now - kMostSkew; }
     bool is_below_stray(routing::Side side, cql::Token token, std::int64_t timestamp, std::int64_t now) const;
 
   private:
     static constexpr std::int64_t kPeriod = 3 * kMostSkew;
     static constexpr int kLeadBits = 32;
-    static constexpr std::size_t kSlots = 32768;
-    static std::size_t slot(cql::Token token) { return static_cast<std::size_t>(token.value()) % kSlots; }
 
-    using Slots = std::array<std::atomic<std::int64_t>, kSlots>;
     struct Strays {
-        std::atomic<std::int64_t> latest{0};
-        Slots slots{};
+        RisingTimestamp latest;
+        RisingTimestamp of_all;  ///< the latest one that an earlier process had no room to record
+        TimestampSlots slots;
     };
     const Strays& on(routing::Side side) const { return strays_[static_cast<std::size_t>(side)]; }
 
@@ -81,9 +80,9 @@ class TimestampFloors {
     /// The greatest lead of this period and of the one before, each below the number of its period.
     std::array<std::atomic<std::int64_t>, 2> leads_{};
     std::atomic<std::int64_t> began_at_{0};
-    std::atomic<std::int64_t> of_all_{0};
-    std::atomic<std::int64_t> highest_{0};
-    Slots floors_{};
+    RisingTimestamp of_all_;
+    RisingTimestamp highest_;
+    TimestampSlots floors_;
     std::array<Strays, 2> strays_;
     std::atomic<std::uint64_t> recorded_epoch_{0};
 };

@@ -10,6 +10,8 @@
 
 namespace penumbra::sync {
 
+constexpr std::string_view kExpiredHold = "the clusters did not respond within background.max-hold";
+
 namespace {
 
 constexpr Nanos kLongestPause = Seconds(5);
@@ -73,6 +75,10 @@ bool is_refused_login(const Error& error) {
 
 bool replicas_fail(const Error& error) {
     return is_server_error(error, {cql::ErrorCode::read_failure, cql::ErrorCode::write_failure});
+}
+
+bool is_expired_hold(const Error& error) {
+    return error.code == Errc::overloaded && error.what.ends_with(kExpiredHold);
 }
 
 bool is_late(const Error& error) {
@@ -168,8 +174,7 @@ void Requester::release(std::uint64_t rows) {
 Result<cql::Rows> Requester::received(Result<cql::Rows> rows) {
     if (!rows) return rows;
     for (const auto& budget : options_.budgets) budget->count(side_, rows.value().size(), rows.value().byte_count());
-    if (options_.hold && options_.hold->is_expired())
-        return fail(Errc::overloaded, "the clusters did not respond within background.max-hold");
+    if (options_.hold && options_.hold->is_expired()) return fail(Errc::overloaded, std::string(kExpiredHold));
     return rows;
 }
 

@@ -32,6 +32,8 @@ bool is_refused_login(const Error& error);
 bool replicas_fail(const Error& error);
 /// Nothing came in time: the cluster may be away, or this request too much for it.
 bool is_late(const Error& error);
+/// Clients went on before a read under a hold had ended.
+bool is_expired_hold(const Error& error);
 /// A read at ALL failed because a replica is down or a guardrail forbids that level.
 bool rules_out_all(const Error& error);
 /// ScyllaDB refuses the timestamp, because the table has CDC and no stream is that old.

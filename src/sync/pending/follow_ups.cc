@@ -28,9 +28,9 @@ std::optional<FollowUpTerms> FollowUps::expiry_terms(routing::Side shadow, routi
     auto once = terms();
     once.give_up_at = once.not_before;
     // Past their part of the memory, they may spill, and nothing waits for them.
-    once.awaits_replica = journal_.owed_of(stream, scope.value()).entries >= most ||
-                          journal_.offered_since(stream, UINT64_MAX).released >= most;
-    if (once.awaits_replica && INJECT("sync.drop_expiry_past_capacity")) return std::nullopt;
+    once.is_unawaited = journal_.owed_of(stream, scope.value()).entries >= most ||
+                        journal_.offered_since(stream, UINT64_MAX).released >= most;
+    if (once.is_unawaited && INJECT("sync.drop_expiry_past_capacity")) return std::nullopt;
     return once;
 }
 
@@ -90,7 +90,7 @@ std::optional<Nanos> FollowUps::uncertain_for(routing::ScopeId scope) {
         const auto open = rows_.follow_ups(side, scope);
         if (open.has_others) return window_;
         for (const auto& item : open.known) {
-            if (!item.terms.awaits_replica) longest = std::max(longest.value_or(Nanos(0)), item.due - now);
+            if (!item.terms.is_unawaited) longest = std::max(longest.value_or(Nanos(0)), item.due - now);
         }
     }
     return longest;
@@ -119,7 +119,7 @@ std::optional<Nanos> FollowUps::delays_switch_for(routing::Side shadow, routing:
         const auto open = rows_.follow_ups(side, scope);
         if (open.has_spilled && !INJECT("sync.overlook_spilled_follow_ups")) return window_;
         for (const auto& item : open.known) {
-            if (item.terms.awaits_replica) continue;
+            if (item.terms.is_unawaited) continue;
             // A range takes too long for a hold. A write that the primary has refused must not reach the next one.
             if (item.is_range() || item.terms.is_refused || batch_before(shadow, item) == Batch::waiting ||
                 INJECT("sync.switch_awaits_follow_ups"))
@@ -134,7 +134,7 @@ bool FollowUps::awaits_batch(routing::Side shadow, routing::ScopeId scope) {
         return false;
     return std::ranges::any_of(routing::kSides, [&](routing::Side side) {
         return std::ranges::any_of(rows_.follow_ups(side, scope).known, [&](const Item& item) {
-            return !item.terms.awaits_replica && batch_before(shadow, item) != Batch::none;
+            return !item.terms.is_unawaited && batch_before(shadow, item) != Batch::none;
         });
     });
 }
@@ -143,7 +143,7 @@ std::set<Rows> FollowUps::late_rows(routing::Side shadow, routing::ScopeId scope
     std::set<Rows> rows;
     for (const auto side : routing::kSides) {
         for (const auto& item : rows_.follow_ups(side, scope).known) {
-            if (!item.is_range() && !item.terms.awaits_replica && batch_before(shadow, item) == Batch::none)
+            if (!item.is_range() && !item.terms.is_unawaited && batch_before(shadow, item) == Batch::none)
                 rows.insert(item.rows.front());
         }
     }

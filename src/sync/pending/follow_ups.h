@@ -35,7 +35,7 @@ class FollowUps {
     FollowUpTerms terms(Nanos longer = {}) const;
 
     /// The same for a write of which only the expiry may differ. A sample or a verify finds that too, so such
-    /// follow-ups are not repeated, and get only a part of the capacity. Nothing if that is in use.
+    /// follow-ups are not repeated. Past a quarter of the capacity they are unawaited. Nothing if the journal is full.
     std::optional<FollowUpTerms> expiry_terms(routing::Side shadow, routing::ScopeId scope) const;
 
     /// `resync` is the payload of a resync. `done` runs on the calling shard, and never inside this call. It gets false

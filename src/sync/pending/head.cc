@@ -106,7 +106,7 @@ Bytes FollowUpTerms::encode() const {
     out.i64(not_before);
     out.i64(give_up_at);
     out.u8((is_refused ? kRefused : 0) | (is_confirmed ? kConfirmed : 0));
-    out.u8(awaits_replica ? 1 : 0);
+    out.u8(is_unawaited ? 1 : 0);
     if (list_timestamp) out.i64(*list_timestamp);
     Bytes head{kFollowUpHead};
     Writer writer(head);
@@ -123,7 +123,7 @@ Result<std::optional<FollowUpTerms>> FollowUpTerms::decode(BytesView payload) {
     TRY(const auto on_primary, in.u8());
     terms.is_refused = (on_primary & kRefused) != 0;
     terms.is_confirmed = (on_primary & kConfirmed) != 0;
-    TRY(terms.awaits_replica, in.u8());
+    TRY(terms.is_unawaited, in.u8());
     if (!in.done()) {
         TRY(terms.list_timestamp, in.i64());
     }

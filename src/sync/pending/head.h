@@ -55,9 +55,10 @@ struct FollowUpTerms {
     /// The timestamp of list elements that the shadow did not confirm. A list that is overwritten above it cannot get
     /// them twice.
     std::optional<std::int64_t> list_timestamp = {};
-    bool is_refused = false;      ///< The primary has refused the write for good, so no client may read it.
-    bool awaits_replica = false;  ///< The other replicas have responded, so this follow-up delays no switch.
-    bool is_confirmed = false;    ///< The primary has the write, so only the shadow may apply it late.
+    bool is_refused = false;  ///< The primary has refused the write for good, so no client may read it.
+    /// No switch or verify waits for it. It is only for a replica that is down, or only for a TTL.
+    bool is_unawaited = false;
+    bool is_confirmed = false;  ///< The primary has the write, so only the shadow may apply it late.
 
     Bytes encode() const;
     /// Nothing if the payload has no such head.

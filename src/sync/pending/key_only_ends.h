@@ -5,6 +5,8 @@
 #include <cstdint>
 #include <map>
 #include <mutex>
+#include <optional>
+#include <span>
 #include <string>
 #include <tuple>
 #include <vector>
@@ -23,12 +25,20 @@ class KeyOnlyEnds {
     /// `most`: rows. Past it the end of a further one is not known.
     explicit KeyOnlyEnds(std::size_t most = capacities().row_marker_expiries) : most_(most) {}
 
-    enum class Sure : std::uint8_t {
-        no,  ///< the row may be an older one: what is known of that stands
-        yes,
+    /// An applied INSERT. The shadow may have the row already, with another TTL, and no comparison would show that.
+    struct Insert {
+        RowKey key;
+        std::int64_t timestamp = 0;
+        std::int64_t expires = 0;  ///< 0: never
     };
-    /// `row`: an order for one row with its OwedResync::expires. Returns false if there is no room for its TTL.
-    bool add(const OwedResync& row, Sure sure, std::int64_t now_seconds);
+
+    /// `row`: an order for one row with its OwedResync::expires. `timestamp` is empty if the INSERT may not have been
+    /// applied: what is known of the row then stands. Returns false if there is no room for its TTL.
+    bool add(const OwedResync& row, std::optional<std::int64_t> timestamp, std::int64_t now_seconds);
+    /// Those in a table or a token range that the shadow has yet to get.
+    std::vector<Insert> unsent(const OwedResync& rows) const;
+    /// `sent` is a result of unsent(). A row that was inserted again since stays unsent.
+    void mark_sent(const OwedResync& rows, std::span<const Insert> sent);
     /// These rows were written in another way, and live by that: a row, a partition or a table.
     void forget(const OwedResync& rows);
     bool is_empty() const { return size_.load(std::memory_order_relaxed) == 0; }
@@ -43,12 +53,17 @@ class KeyOnlyEnds {
 
   private:
     using Place = std::tuple<std::string, std::string, Bytes, std::vector<Bytes>>;  ///< down to the clustering columns
+    struct End {
+        cql::Token token;
+        std::int64_t expires = 0;
+        std::optional<std::int64_t> unsent_timestamp;
+    };
     void drop_ended(std::int64_t now_seconds);
 
     const std::size_t most_;
     std::atomic<std::size_t> size_{0};
     mutable std::mutex mutex_;  // guards the rest
-    std::map<Place, std::int64_t> ends_;
+    std::map<Place, End> ends_;
     std::map<routing::ScopeId, std::uint64_t> losses_;
     std::int64_t dropped_at_ = 0;
 };

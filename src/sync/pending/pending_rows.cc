@@ -102,7 +102,7 @@ void PendingRows::set_resynced(journal::EntryId statement, bool is_so) {
 Drift PendingRows::drift_of(routing::Side shadow, routing::ScopeId scope, const Rows& row, ColumnSet columns) {
     auto drift = Drift::none;
     const ItemIndex::Filter note = [&, now = Shard::here().clock().now()](const Item& item) {
-        const bool counts = item.due <= now || (!item.is_range() && !item.terms.awaits_replica);
+        const bool counts = item.due <= now || (!item.is_range() && !item.terms.is_unawaited);
         if (counts && (item.rows.empty() || names_row(item, row)) && is_pending(item))
             drift = std::max(drift, item.footprint.narrow(drift_of_item(item), columns));
         return drift == Drift::either_behind;
@@ -123,7 +123,7 @@ bool PendingRows::has_follow_up(routing::Side shadow, routing::ScopeId scope, co
     if (journal_.owed_of(stream, scope.value()).entries == 0) return false;
     const auto lock = refresh(stream);
     const ItemIndex::Filter is_open = [&](const Item& item) {
-        return !item.is_range() && !item.terms.awaits_replica && names_row(item, row) && is_pending(item);
+        return !item.is_range() && !item.terms.is_unawaited && names_row(item, row) && is_pending(item);
     };
     return streams_[stream].index.find(ItemIndex::Group::resyncs, scope, row, is_open) != nullptr;
 }

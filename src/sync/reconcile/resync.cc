@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "base/inject.h"
 #include "cql/types/token.h"
 #include "sync/pending/item.h"
 #include "sync/reconcile/compare.h"
@@ -169,6 +170,26 @@ Task<Status> Resync::finish_conditional(ShapePtr shape, OwedResync order, StopSi
         work.from.read_in(datacenter);
         AWAIT_OK(State::finish_conditional(&work.from, shape, order, *order.first_read));
     }
+    co_return ok();
+}
+
+Task<Status> Resync::send_inserts(ShapePtr shape, OwedResync range, KeyOnlyEnds* ends, StopSignal& stop) {
+    auto inserts = ends->unsent(range);
+    std::erase_if(inserts, [&](const auto& one) {
+        return one.key.clustering.size() != shape->clustering().size() ||
+               shape->is_foreign(one.key.partition, one.key.clustering);
+    });
+    if (inserts.empty() || INJECT("sync.keep_earlier_marker_ttl")) co_return ok();
+    Work work(state_->pair, state_->options, stop);
+    auto writes = std::make_shared<std::vector<KeyedWrite>>();
+    const auto now = work.wall_seconds();
+    for (const auto& one : inserts) {
+        if (one.expires != 0 && one.expires <= now) continue;  // The comparison finds a row that has ended.
+        auto plan = plan_writes(*shape, one.key, {}, Marker::by_insert, {now, one.timestamp, {}, one.expires});
+        for (auto& write : plan.writes) writes->push_back({shape, one.key, std::move(write)});
+    }
+    AWAIT_OK(work.to.write_all(std::move(writes)));
+    ends->mark_sent(range, inserts);
     co_return ok();
 }
 

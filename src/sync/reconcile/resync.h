@@ -7,6 +7,7 @@
 #include "runtime/async.h"
 #include "runtime/task.h"
 #include "sync/io/options.h"
+#include "sync/pending/key_only_ends.h"
 #include "sync/pending/owed_write.h"
 #include "sync/rows/report.h"
 #include "sync/rows/table_shape.h"
@@ -42,6 +43,9 @@ class Resync {
 
     /// Makes the primary finish what conditional writes of unknown outcome have left there, if the order says so.
     Task<Status> finish_conditional(ShapePtr shape, OwedResync order, StopSignal& stop);
+    /// Gives the shadow the scope's INSERTs that `ends` has for a table or range. Call it before run(), which deletes
+    /// those that the primary has deleted since.
+    Task<Status> send_inserts(ShapePtr shape, OwedResync range, KeyOnlyEnds* ends, StopSignal& stop);
     /// Repairs the rows of the scope that the order is about. It first waits until other work has written what it has
     /// read of them. The caller waits for the clients' requests and for pending statements.
     Task<Result<Report>> run(ShapePtr shape, OwedResync order, StopSignal& stop);

@@ -302,7 +302,7 @@ Task<Result<std::optional<WritePurpose>>> RowMarkers::authorize(ShapePtr shape, 
         }
         purpose = co_await work_.options.evidence.guard->expiry(work_.pair.scope_id, on_, read_at);
         if (!purpose) {
-            postpone_all(*keys, *ends, fmt::format("the {} is not proven to have every write", other));
+            postpone_all(*keys, *ends, fmt::format("the {} is not verified", other));
             co_return std::nullopt;
         }
     }

@@ -283,6 +283,11 @@ Task<StepOutcome> Resyncer::compare_rows(const Target* target) {
     Resync resync(pair_of(target->step), std::move(work),
                   {.scanner = context_.scanner, .checkpoint = queued.checkpoint});
     const auto losses_version = context_.evidence.losses->changed().version();
+    if (rows.partition_key.empty()) {
+        const auto sent =
+            co_await resync.send_inserts(target->shape, rows, &context_.ranges.ends(), *target->step.stop);
+        if (!sent) co_return outcome_on(rows, sent.error());
+    }
     const auto result = co_await resync.run(target->shape, rows, *target->step.stop);
 
     auto outcome = co_await judge(target, &result, findings);
@@ -308,6 +313,13 @@ Task<StepOutcome> Resyncer::judge(const Target* target, const Result<Report>* re
         if (!present) co_return outcome_of(present.error());
         if (!present.value().same_table(target->schemas, rows.keyspace, rows.table))
             co_return StepOutcome{OutcomeKind::schema_differs};
+    }
+    if (!*result && is_expired_hold(result->error()) && !INJECT("sync.back_off_from_hot_row")) {
+        // The clusters are well, so the pause does not grow. A switch may be waiting for these rows.
+        if (std::uint64_t dropped = 0; hold_limit_.pass(Shard::here().now(), dropped))
+            log_.warn("rows stay pending: their slow writes or their repair take longer than background.max-hold",
+                      {kv("table", rows.keyspace + "." + rows.table), kv("more", dropped)});
+        co_return StepOutcome{OutcomeKind::not_yet, to_string(result->error()), Seconds(1)};
     }
     if (!*result) co_return outcome_on(rows, result->error());
     const auto& report = result->value();
@@ -338,7 +350,7 @@ Task<void> Resyncer::await_replica(const Target* target) {
                   {kv("table", rows.keyspace + "." + rows.table), kv("more", dropped)});
     }
     auto terms = context_.follow_ups.terms();
-    terms.awaits_replica = true;
+    terms.is_unawaited = true;
     std::optional<std::int64_t> give_up_at;
     for (const auto* other : queue_.follow_ups().with_same_rows(item)) {
         if (other->due > target->step.queued->mark.at) co_return;  // That one comes later anyway.

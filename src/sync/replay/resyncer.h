@@ -78,7 +78,8 @@ class Resyncer {
     std::atomic<std::uint64_t> resyncs_{0};
     std::atomic<std::uint64_t> rows_read_{0};
     Log log_{"sync"};
-    LogLimit schema_limit_{Seconds(30)}, replica_limit_{Seconds(30)}, journal_limit_{Seconds(30)};
+    LogLimit schema_limit_{Seconds(30)}, replica_limit_{Seconds(30)}, journal_limit_{Seconds(30)},
+        hold_limit_{Seconds(30)};
 };
 
 }  // namespace penumbra::sync

@@ -134,7 +134,7 @@ Task<Result<std::string>> WriteAudit::compare(WriteSample* sample) {
     AWAIT_VALUE(const auto confirmed, confirmer.confirm(shape, std::move(keys)));
     if (confirmed.differences == 0) co_return std::string();
     auto last = co_await keep_blamed(&comparer, shape, sample, rows);
-    if (!options_.whole_scope(sample->scope)) co_return fail(Errc::cancelled, "the shadow has lost its proof");
+    if (!options_.whole_scope(sample->scope)) co_return fail(Errc::cancelled, "the shadow is no longer verified");
     co_return last;
 }
 

@@ -383,6 +383,34 @@ TEST(Expiry, ALockWhoseTtlWasLostEndsAfterARestart) {
     });
 }
 
+TEST(Expiry, ALockThatIsRenewedPastTheQuotaLivesOnTheShadow) {
+    Scenario::play({"small_quota"}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        move_locks(scenario, 0, 0, Phase::shadow_sync);
+        Client client(scenario.deployment().contact_points());
+        const auto insert = [&client](int name, int ttl) {
+            EXPECT_TRUE(client.execute(
+                {fmt::format("INSERT INTO shop.locks (tenant_id, name) VALUES ('acme', {}) USING TTL {}", name, ttl)}));
+        };
+        for (const int name : {1, 2, 3}) insert(name, 90);
+        world.explain_differences();
+        scenario.set_links(Side::target, network::cut);
+        auto& partition = scenario.partition("acme");
+        Dice dice(1);
+        for (int count = 0; count < 30; ++count)
+            ASSERT_TRUE(world.session.write(partition, large_insertion(partition.table(), 1, dice), dice));
+        insert(1, 600);
+        insert(2, 0);
+        scenario.set_links(Side::target, network::open);
+        Scenario::await("the replay", Seconds(60), [&] { return scenario.migration("acme").pending == 0; });
+        // Only the resync may have renewed the locks, and no later verify.
+        scenario.set_links(Side::target, network::cut);
+        std::this_thread::sleep_for(Seconds(100));
+        const auto left = world.site(Side::target).cluster().read("SELECT name FROM shop.locks").value().print();
+        EXPECT_THAT(left, testing::AnyOf("(1) (2)", "(2) (1)"));
+    });
+}
+
 TEST(Expiry, ACopyReplacesTheTtlThatAnEarlierMoveHasLeft) {
     Scenario::play({}, [](Scenario& scenario) {
         auto& world = scenario.world();

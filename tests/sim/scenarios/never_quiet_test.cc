@@ -67,17 +67,18 @@ class BusyTenant {
         threads_.emplace_back([this, text] { ++(send(text) ? successes : errors); });
         std::this_thread::sleep_for(Millis(20));
     }
-    /// Starts the request twice a second until join(), so several slow ones are always in flight. A number replaces {}.
-    void keep_starting(const std::string& text) {
-        repeater_ = std::thread([this, text] {
-            for (int number = 0; !is_stopped_; std::this_thread::sleep_for(Millis(480)))
+    /// Starts the request after each pause until join(), so several slow ones are always in flight. A number replaces
+    /// {}.
+    void keep_starting(const std::string& text, Millis pause = Millis(480)) {
+        repeaters_.emplace_back([this, text, pause] {
+            for (int number = 0; !is_stopped_; std::this_thread::sleep_for(pause))
                 start(fmt::format(fmt::runtime(text), ++number));
         });
         std::this_thread::sleep_for(Seconds(3));
     }
     void join() {
         is_stopped_ = true;
-        if (repeater_.joinable()) repeater_.join();
+        for (auto& thread : std::exchange(repeaters_, {})) thread.join();
         for (auto& thread : std::exchange(threads_, {})) thread.join();
     }
 
@@ -119,7 +120,7 @@ class BusyTenant {
     Scenario& scenario_;
     World& world_;
     std::list<std::thread> threads_;
-    std::thread repeater_;
+    std::list<std::thread> repeaters_;
     bool is_stopped_ = false;
 };
 
@@ -333,6 +334,109 @@ TEST(NeverQuiet, CounterUpdatesThatAlwaysTimeOutOnTheShadowAllowASwitch) {
         tenant.target().time_out_writes_with("", std::nullopt);
         tenant.expect_equal_in_the_end(kClicks);
         EXPECT_EQ(tenant.read(kClicks), fmt::format("({})", tenant.successes + tenant.errors));
+    });
+}
+
+/// Each cluster always has writes in flight that will time out. A number from 1 to 3 replaces {0} in `write`.
+void switch_beside_steady_timeouts(const std::string& write, const std::string& slow_words, const std::string& all) {
+    play([&](BusyTenant& tenant, World& world) {
+        tenant.source().time_out_writes_with(fmt::format(fmt::runtime(slow_words), 2), kLate);
+        tenant.target().time_out_writes_with(fmt::format(fmt::runtime(slow_words), 3), kLate);
+        for (const int number : {1, 2, 3}) tenant.keep_starting(fmt::format(fmt::runtime(write), number), Millis(180));
+        std::this_thread::sleep_for(Seconds(90));
+        succeed(world, {"switch", "acme", "--to", "target_primary"});
+        std::this_thread::sleep_for(Seconds(10));
+        succeed(world, {"reverse", "acme"});
+        tenant.source().time_out_writes_with("", std::nullopt);
+        tenant.target().time_out_writes_with("", std::nullopt);
+        tenant.expect_equal_in_the_end(all);
+    });
+}
+
+TEST(NeverQuiet, ManyCountersWhoseUpdatesTimeOutOnBothClustersAllowASwitch) {
+    switch_beside_steady_timeouts("UPDATE shop.clicks SET n = n + {0} WHERE tenant_id = 'acme' AND id = {{}}",
+                                  "n + {0}", "SELECT * FROM shop.clicks");
+}
+
+TEST(NeverQuiet, AHotCounterWhoseUpdatesTimeOutAllowsASwitch) {
+    switch_beside_steady_timeouts("UPDATE shop.clicks SET n = n + {0} WHERE tenant_id = 'acme' AND id = 1", "n + {0}",
+                                  kClicks);
+}
+
+TEST(NeverQuiet, AHotListWhoseAppendsTimeOutAllowsASwitch) {
+    switch_beside_steady_timeouts("UPDATE shop.feeds SET events = events + [{0}] WHERE tenant_id = 'acme' AND id = 1",
+                                  "feeds SET events = events + [{0}]", kEvents);
+}
+
+TEST(NeverQuiet, AHotRowWhoseConditionalWritesTimeOutAllowsASwitch) {
+    switch_beside_steady_timeouts("UPDATE shop.notes SET n = {0} WHERE tenant_id = 'acme' AND id = 1 IF n != 0",
+                                  "SET n = {0}", "SELECT * FROM shop.notes");
+}
+
+TEST(NeverQuiet, RefusedWritesThatAlwaysTimeOutOnTheShadowAllowASwitch) {
+    play([](BusyTenant& tenant, World& world) {
+        Client client(world.deployment.contact_points());
+        const Request write{.text = kNote, .is_prepared = true};
+        ASSERT_TRUE(client.execute(write));
+        tenant.source().refuse_statements_with("n = 77");
+        tenant.target().time_out_writes_with("n = 77", kLate);
+        std::atomic<bool> is_switched = false;
+        const std::jthread application([&] {
+            for (; !is_switched; std::this_thread::sleep_for(Millis(500))) EXPECT_FALSE(client.execute(write));
+        });
+        std::this_thread::sleep_for(3 * kLateWrites);
+        succeed(world, {"switch", "acme", "--to", "target_primary", "--dry-run"});
+        is_switched = true;
+    });
+}
+
+TEST(NeverQuiet, AReadOfTheShadowWaitsOnlyForTheWritesOfItsTable) {
+    play([](BusyTenant& tenant, World& /*world*/) {
+        tenant.switch_quickly();
+        tenant.source().time_out_writes_with("n = n + 1", kLate);
+        tenant.keep_starting(kCount);
+        ASSERT_GT(tenant.pending(), 0);
+        const auto began = elapsed();
+        EXPECT_TRUE(tenant.send("SELECT sum(n) FROM shop.feeds"));
+        EXPECT_LT(elapsed() - began, Millis(2500));
+        EXPECT_FALSE(tenant.send("SELECT sum(n) FROM shop.clicks"));
+    });
+}
+
+constexpr auto kAppendToPages = "UPDATE shop.pages SET events = events + [1] WHERE tenant_id = 'acme' AND id IN (1, 2)";
+constexpr auto kPages = "SELECT events FROM shop.pages WHERE tenant_id = 'acme' AND id IN (1, 2)";
+
+TEST(NeverQuiet, AWriteToListedPartitionsResyncsOnlyThose) {
+    Scenario::play({}, [](Scenario& scenario) {
+        BusyTenant tenant(scenario);
+        for (int id = 10; id < 1000; ++id)
+            ASSERT_TRUE(
+                tenant.send(fmt::format("UPDATE shop.pages SET n = 1 WHERE tenant_id = 'acme' AND id = {}", id)));
+        const auto rows_read = [&] {
+            return scenario.metric(R"(penumbra_background_rows_read_total{cluster="source"})").value();
+        };
+        const auto before = rows_read();
+        tenant.target().time_out_writes(1, std::nullopt);
+        ASSERT_TRUE(tenant.send(kAppendToPages));
+        Scenario::await("the resync", Seconds(20), [&] { return tenant.pending() == 0; });
+        EXPECT_EQ(tenant.target().read(kPages).value().print(), "([1]) ([1])");
+        EXPECT_LT(rows_read() - before, 500);
+    });
+}
+
+TEST(NeverQuiet, AFailoverAppliesAWriteOnceToEachListedPartition) {
+    Scenario::play({}, [](Scenario& scenario) {
+        BusyTenant tenant(scenario);
+        scenario.world().disturbances.mark();
+        scenario.set_links(Side::target, network::cut);
+        std::this_thread::sleep_for(Seconds(40));
+        ASSERT_TRUE(tenant.send(kAppendToPages));
+        scenario.set_links(Side::source, network::cut);
+        scenario.set_links(Side::target, network::open);
+        std::this_thread::sleep_for(Seconds(40));
+        succeed(scenario.world(), {"failover", "acme", "--to", "target"});
+        EXPECT_EQ(tenant.read(kPages), "([1]) ([1])");
+        EXPECT_EQ(scenario.migration("acme").at_risk_listed, 0);
     });
 }
 

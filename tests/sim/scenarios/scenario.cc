@@ -1,6 +1,7 @@
 #include "sim/scenarios/scenario.h"
 
 #include <cstdio>
+#include <cstdlib>
 #include <thread>
 
 #include <fmt/format.h>
@@ -41,10 +42,12 @@ void Scenario::play(Words features, const std::function<void(Scenario&)>& story)
     }
     History history;
     try {
-        simulate(1, [&] {
-            Scenario scenario(Features::parse(features).value(), history);
-            story(scenario);
-        });
+        simulate(1,
+                 [&] {
+                     Scenario scenario(Features::parse(features).value(), history);
+                     story(scenario);
+                 },
+                 {.echo_output = std::getenv("PENUMBRA_SIM_LOG") != nullptr});
     } catch (const std::exception& error) {
         ADD_FAILURE() << error.what();
     }

@@ -186,7 +186,7 @@ TEST(Gates, EachClosesForItsReason) {
     EXPECT_TRUE(with(clocks_agree, forward, [](Facts& f) { f.target_ahead = f.target_uncertainty = 750ms; }).passed)
         << "a slow answer";
     EXPECT_THAT(closed(clocks_agree, [](Facts& f) { f.source_ahead.reset(); }), HasSubstr("not known"));
-    EXPECT_THAT(closed(copied, [](Facts& f) { f.copy = {}; }), HasSubstr("not copied since dual writes began"));
+    EXPECT_THAT(closed(copied, [](Facts& f) { f.copy = {}; }), HasSubstr("not copied since shadowing began"));
     EXPECT_THAT(closed(copied, [](Facts& f) { f.copy.state = CopyState::running; }), HasSubstr("under way"));
     EXPECT_THAT(closed(copied, [](Facts& f) { f.copy.state = CopyState::failed; }), HasSubstr("failed"));
     EXPECT_THAT(closed(verified, [](Facts& f) { f.verify = {}; }), HasSubstr("never verified"));

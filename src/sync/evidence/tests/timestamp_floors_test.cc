@@ -93,5 +93,18 @@ TEST_F(TimestampFloorsTest, TheNextProcessRecallsTheLeadAndTheStrays) {
     EXPECT_FALSE(later->has_strays(Side::target, now + 600 * kSecond));
 }
 
+TEST_F(TimestampFloorsTest, StraysThatAreNotRecordedCountForEveryPartition) {
+    using routing::Side;
+    const auto observations = std::make_shared<Observations>();
+    const auto first = std::make_unique<TimestampFloors>(observations);
+    for (std::int64_t i = 0; i < 1000; ++i) first->add_stray(Side::target, cql::Token(i), kNow + i, kNow);
+    first->record_strays(1, kNow);
+    const auto next = std::make_unique<TimestampFloors>(observations);
+    next->recall(kNow);
+    for (std::int64_t i = 0; i < 1000; ++i)
+        ASSERT_TRUE(next->is_below_stray(Side::target, cql::Token(i), kNow + i - 1, kNow)) << i;
+    EXPECT_FALSE(next->is_below_stray(Side::target, cql::Token(5000), kNow + 800, kNow));
+}
+
 }  // namespace
 }  // namespace penumbra::sync

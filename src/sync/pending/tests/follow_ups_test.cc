@@ -105,7 +105,7 @@ TEST_F(FollowUpsTest, AClockThatIsSetBackDoesNotLengthenTheWait) {
 }
 
 TEST_F(FollowUpsTest, OneThatOnlyAwaitsAReplicaDelaysNoSwitch) {
-    ASSERT_TRUE(add([](FollowUpTerms& terms) { terms.awaits_replica = true; }));
+    ASSERT_TRUE(add([](FollowUpTerms& terms) { terms.is_unawaited = true; }));
     EXPECT_EQ(uncertain_for(scope), std::nullopt);
 }
 

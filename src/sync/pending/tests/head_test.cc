@@ -38,7 +38,7 @@ TEST(PayloadHead, TheTermsOfAFollowUpComeBack) {
         EXPECT_EQ(read.give_up_at, terms.give_up_at);
         EXPECT_EQ(read.list_timestamp, terms.list_timestamp);
         EXPECT_EQ(read.is_refused, terms.is_refused);
-        EXPECT_EQ(read.awaits_replica, terms.awaits_replica);
+        EXPECT_EQ(read.is_unawaited, terms.is_unawaited);
         EXPECT_TRUE(DefaultTtls::decode(payload).value().empty());
     }
 }

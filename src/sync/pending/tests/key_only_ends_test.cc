@@ -22,30 +22,31 @@ class KeyOnlyEndsTest : public ::testing::Test {
     KeyOnlyEnds ends_{3};
 };
 
-using enum KeyOnlyEnds::Sure;
+constexpr std::optional<std::int64_t> kApplied = 7;
+constexpr std::optional<std::int64_t> kUnknown;
 
 TEST_F(KeyOnlyEndsTest, TheLastWriteOfARowSaysItsEnd) {
-    ends_.add(row(1, 1, 100), yes, 10);
-    ends_.add(row(1, 1, 50), yes, 11);
+    ends_.add(row(1, 1, 100), kApplied, 10);
+    ends_.add(row(1, 1, 50), kApplied, 11);
     EXPECT_EQ(end_of(1, 1), 50);
     EXPECT_EQ(end_of(1, 2), 0);
     EXPECT_EQ(end_of(2, 1), 0);
 }
 
 TEST_F(KeyOnlyEndsTest, AWriteThatPerhapsWasNotDoneSaysItOfANewRowOnly) {
-    ends_.add(row(1, 1, 100), yes, 10);
-    ends_.add(row(1, 1, 50), no, 11);
-    ends_.add(row(1, 2, 60), no, 11);
+    ends_.add(row(1, 1, 100), kApplied, 10);
+    ends_.add(row(1, 1, 50), kUnknown, 11);
+    ends_.add(row(1, 2, 60), kUnknown, 11);
     EXPECT_EQ(end_of(1, 1), 100);
     EXPECT_EQ(end_of(1, 2), 60);
-    ends_.add(row(1, 1, 900), no, 800);
+    ends_.add(row(1, 1, 900), kUnknown, 800);
     EXPECT_EQ(end_of(1, 1), 900) << "the one before is long over";
 }
 
 TEST_F(KeyOnlyEndsTest, RowsThatWereWrittenOtherwiseHaveNone) {
     const auto fill = [this] {
-        for (const Byte clustering : {1, 2}) ends_.add(row(1, clustering, 100), yes, 10);
-        ends_.add(row(2, 1, 100), yes, 10);
+        for (const Byte clustering : {1, 2}) ends_.add(row(1, clustering, 100), kApplied, 10);
+        ends_.add(row(2, 1, 100), kApplied, 10);
     };
     fill();
     ends_.forget(row(1, 1));
@@ -62,14 +63,29 @@ TEST_F(KeyOnlyEndsTest, RowsThatWereWrittenOtherwiseHaveNone) {
 }
 
 TEST_F(KeyOnlyEndsTest, RowsThatEndedMakeRoom) {
-    for (const Byte clustering : {1, 2, 3}) ends_.add(row(1, clustering, 100 * clustering), yes, 10);
-    EXPECT_TRUE(ends_.add(row(1, 4, 0), yes, 20)) << "it has no TTL to lose";
-    EXPECT_FALSE(ends_.add(row(1, 4, 500), yes, 20));
+    for (const Byte clustering : {1, 2, 3}) ends_.add(row(1, clustering, 100 * clustering), kApplied, 10);
+    EXPECT_TRUE(ends_.add(row(1, 4, 0), kApplied, 20)) << "it has no TTL to lose";
+    EXPECT_FALSE(ends_.add(row(1, 4, 500), kApplied, 20));
     EXPECT_EQ(end_of(1, 4), 0) << "full";
-    ends_.add(row(1, 4, 500), yes, 180);
+    ends_.add(row(1, 4, 500), kApplied, 180);
     EXPECT_EQ(end_of(1, 4), 500);
     EXPECT_EQ(end_of(1, 1), 0);
     EXPECT_EQ(end_of(1, 2), 200);
+}
+
+TEST_F(KeyOnlyEndsTest, AnAppliedInsertIsUnsentUntilItsLatestFormIsSent) {
+    const OwedResync table{"ks", "locks", {}};
+    ends_.add(row(1, 1, 0), 7, 10);
+    ends_.add(row(1, 2, 100), 8, 10);
+    ends_.add(row(1, 3, 100), kUnknown, 10);
+    const auto first = ends_.unsent(table);
+    ASSERT_EQ(first.size(), 2U);
+    ends_.add(row(1, 2, 200), 9, 11);
+    ends_.mark_sent(table, first);
+    const auto second = ends_.unsent(table);
+    ASSERT_EQ(second.size(), 1U);
+    EXPECT_EQ(second.front().expires, 200);
+    EXPECT_TRUE(ends_.unsent({"ks", "other", {}}).empty());
 }
 
 TEST_F(KeyOnlyEndsTest, LostTtlsCountForTheirScope) {

@@ -267,7 +267,7 @@ TEST_F(ReplayerRangeTest, ARowThatIsItsKeyAloneGetsTheEndThatIsKnownOfIt) {
     OwedResync lock{"app", "rows", key};
     const auto now = Clock::system().wall_micros() / 1'000'000;
     lock.expires = now + 600;
-    orders->ends().add(lock, KeyOnlyEnds::Sure::yes, now);
+    orders->ends().add(lock, std::nullopt, now);
     std::optional<cql::Cell> ttl;
     source.answer = [](const auto&) -> Result<cql::Rows> { return row_of_three(true, false); };
     target.answer = [&](const FakeSession::Asked& asked) -> Result<cql::Rows> {

@@ -1,0 +1,21 @@
+#pragma once
+
+#include <optional>
+
+#include "proxy/shard/write_patience.h"
+#include "routing/phase.h"
+
+namespace penumbra::proxy {
+
+/// How a scope's requests give way while a switch waits for pending writes, before its hold. In the default mode they
+/// do not.
+struct CatchUpMode {
+    /// Counter updates reach this shadow only by a resync.
+    std::optional<routing::Side> defers_counters_for = {};
+    /// The same row may always have a slow write in flight. This applies only to writes that a resync waits for.
+    SlowWrites slow_writes = SlowWrites::await;
+
+    bool operator==(const CatchUpMode&) const = default;
+};
+
+}  // namespace penumbra::proxy
