@@ -240,8 +240,11 @@ Task<std::vector<Finding>> Preflight::advise_on_clusters() {
     };
     for (const auto side : routing::kSides) {
         const auto& cluster = side == routing::Side::source ? surroundings_.source : surroundings_.target;
-        if (const auto status = cluster.status(); status.topology && cluster.is_up())
-            advise(fmt::format("{}_nodes", routing::to_string(side)), node_advice(side, *status.topology, status.down));
+        auto status = cluster.status();
+        if (!status.topology || !cluster.is_up()) continue;
+        // The control connection has no address here, and the cluster's own line reports it.
+        std::erase_if(status.down, [](const auto& one) { return one.node.find(':') == std::string::npos; });
+        advise(fmt::format("{}_nodes", routing::to_string(side)), node_advice(side, *status.topology, status.down));
     }
     const auto source = surroundings_.source.schema();
     const auto target = surroundings_.target.schema();

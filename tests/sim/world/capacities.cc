@@ -23,7 +23,10 @@ std::string draw_capacities(const Features& features, Dice dice) {
     draw("user_permissions", values.user_permissions, 1, 2);
     draw("observations_per_kind", values.observations_per_kind, 1, 2);
     draw("sampled_write_keys", values.sampled_write_keys, 1, 8);
-    draw("pending_window", values.pending_window, 1, 4);
+    // Half of the window is for resyncs. At 100 ms one at a time serves five appends a second, and these clients
+    // send 20.
+    const int scale = features.has(Feature::steady_appends) ? 16 : 1;
+    draw("pending_window", values.pending_window, scale, 4 * scale);
     // With a small window too, each steady append would take a resync of its own, and a distant target never catches
     // up.
     const bool must_coalesce =
