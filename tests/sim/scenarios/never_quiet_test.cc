@@ -338,13 +338,16 @@ TEST(NeverQuiet, CounterUpdatesThatAlwaysTimeOutOnTheShadowAllowASwitch) {
 }
 
 /// Each cluster always has writes in flight that will time out. A number from 1 to 3 replaces {0} in `write`.
-void switch_beside_steady_timeouts(const std::string& write, const std::string& slow_words, const std::string& all) {
+void switch_beside_steady_timeouts(const std::string& write, const std::string& slow_words, const std::string& all,
+                                   Seconds within = Seconds(18)) {
     play([&](BusyTenant& tenant, World& world) {
         tenant.source().time_out_writes_with(fmt::format(fmt::runtime(slow_words), 2), kLate);
         tenant.target().time_out_writes_with(fmt::format(fmt::runtime(slow_words), 3), kLate);
         for (const int number : {1, 2, 3}) tenant.keep_starting(fmt::format(fmt::runtime(write), number), Millis(180));
         std::this_thread::sleep_for(Seconds(90));
+        const auto began = elapsed();
         succeed(world, {"switch", "acme", "--to", "target_primary"});
+        EXPECT_LT(elapsed() - began, within);
         std::this_thread::sleep_for(Seconds(10));
         succeed(world, {"reverse", "acme"});
         tenant.source().time_out_writes_with("", std::nullopt);
@@ -355,7 +358,7 @@ void switch_beside_steady_timeouts(const std::string& write, const std::string& 
 
 TEST(NeverQuiet, ManyCountersWhoseUpdatesTimeOutOnBothClustersAllowASwitch) {
     switch_beside_steady_timeouts("UPDATE shop.clicks SET n = n + {0} WHERE tenant_id = 'acme' AND id = {{}}",
-                                  "n + {0}", "SELECT * FROM shop.clicks");
+                                  "n + {0}", "SELECT * FROM shop.clicks", Seconds(30));
 }
 
 TEST(NeverQuiet, AHotCounterWhoseUpdatesTimeOutAllowsASwitch) {
@@ -371,6 +374,24 @@ TEST(NeverQuiet, AHotListWhoseAppendsTimeOutAllowsASwitch) {
 TEST(NeverQuiet, AHotRowWhoseConditionalWritesTimeOutAllowsASwitch) {
     switch_beside_steady_timeouts("UPDATE shop.notes SET n = {0} WHERE tenant_id = 'acme' AND id = 1 IF n != 0",
                                   "SET n = {0}", "SELECT * FROM shop.notes");
+}
+
+TEST(NeverQuiet, ARowWhoseRepairOutlastsItsHoldIsTriedAgainSoon) {
+    // A pause of a minute would cover one of these two moments.
+    for (const auto slow_for : {Seconds(400), Seconds(435)}) {
+        play([slow_for](BusyTenant& tenant, World& /*world*/) {
+            tenant.source().delay_reads_with("clicks", Millis(500));
+            tenant.source().time_out_writes(1, Nanos(0));
+            ASSERT_FALSE(tenant.send(kCount));
+            tenant.keep_starting(kCount, Millis(250));
+            // Other resyncs succeed meanwhile, so the row's failures would count as its own.
+            tenant.keep_starting(kAppendTo, Seconds(2));
+            std::this_thread::sleep_for(slow_for);
+            ASSERT_GT(tenant.pending(), 0);
+            tenant.source().delay_reads_with("", Nanos(0));
+            Scenario::await("the resync", Seconds(8), [&] { return tenant.pending() == 0; });
+        });
+    }
 }
 
 TEST(NeverQuiet, RefusedWritesThatAlwaysTimeOutOnTheShadowAllowASwitch) {
@@ -475,6 +496,24 @@ TEST(NeverQuiet, ACounterNeverGoesBackWhileItsUpdatesTimeOut) {
         is_switched = true;
         reader.join();
         tenant.expect_equal_in_the_end(kClicks);
+    });
+}
+
+TEST(NeverQuiet, ASlowCounterUpdateThatWasReadStaysAcrossASwitch) {
+    play([](BusyTenant& tenant, World& world) {
+        tenant.source().delay_responses_to_writes_with("n = n + 1", kSlow);
+        tenant.keep_starting("UPDATE shop.clicks SET n = n + 1 WHERE tenant_id = 'acme' AND id = {}");
+        std::atomic<bool> is_switched = false;
+        const std::jthread reader([&] {
+            for (std::size_t seen = 0; !is_switched; std::this_thread::sleep_for(Millis(50))) {
+                const auto rows =
+                    tenant.send("SELECT id FROM shop.clicks WHERE tenant_id = 'acme'").value().rows.size();
+                EXPECT_GE(rows, std::exchange(seen, rows));
+            }
+        });
+        succeed(world, {"switch", "acme", "--to", "target_primary"});
+        std::this_thread::sleep_for(Seconds(1));
+        is_switched = true;
     });
 }
 
