@@ -169,7 +169,7 @@ void JournalEntries::add_hidden_writes(Entries& entries, sync::ElementTimes elem
     const auto before_paxos = [&] { return timestamps.next() - elapsed; };
     for (const auto& piece : request_.pieces) {
         std::vector<sync::EffectWrite> plain;  // by part, without the condition
-        if (piece.plan->deletes_rows && !INJECT("proxy.forget_deletion"))
+        if (piece.plan->deletes_rows && request_.is_conditional() && !INJECT("proxy.forget_deletion"))
             append_effect_writes(piece, before_paxos(), plain);
         for (std::size_t i = 0; i < piece.plan->parts.size(); ++i) {
             const auto& part = piece.plan->parts[i];
@@ -179,9 +179,11 @@ void JournalEntries::add_hidden_writes(Entries& entries, sync::ElementTimes elem
                 if (!plain.empty() && !plain[i].frame.empty())
                     sync::encode_owed_statement(accepted, {}, {}, {plain[i].row}, plain[i].frame, buffer_);
             } else if (part.key_only) {
+                const auto of_frame = effect_timestamp(request_, outcome_.conditional, timestamps);
                 append_key_only_row(accepted, part, piece.values,
-                                    effect_timestamp(request_, outcome_.conditional, timestamps), buffer_);
-            } else if (part.collection_effect && element_times == sync::ElementTimes::hidden) {
+                                    oldest_timestamp(*piece.plan, piece.values, of_frame).value_or(of_frame), buffer_);
+            } else if (part.collection_effect && request_.is_conditional() &&
+                       element_times == sync::ElementTimes::hidden) {
                 append_collection_effect(accepted, part, piece.values, before_paxos(), buffer_);
             }
             if (buffer_.size() > at) entries.push_back({at, buffer_.size() - at});

@@ -161,8 +161,9 @@ void PendingEntries::append_resyncs(const WriteOutcome& outcome) {
     const bool has_effect = outcome.is_decided();
     const auto whole = has_effect ? effect(outcome) : sync::Effect();
     // After an unknown outcome the row may be an older one, which lives longer.
-    const bool has_hidden_writes = outcome.primary.outcome == LegOutcome::ok &&
-                                   outcome.shadow.outcome != LegOutcome::ok && request_.is_conditional();
+    const bool has_hidden_writes =
+        outcome.primary.outcome == LegOutcome::ok && outcome.shadow.outcome != LegOutcome::ok &&
+        (request_.is_conditional() || (outcome.shadow_refuses_text && request_.traits.inserts_key_only));
     JournalEntries builder(request_, outcome, Shard::here().clock(), shard_.scratch());
     for (const auto scope : scopes) {
         auto entries =

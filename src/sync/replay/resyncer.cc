@@ -42,6 +42,16 @@ std::string describe_refusals(const Rows& rows, const Report& report) {
     return text;
 }
 
+/// Whether a refused statement may have changed the TTL of a key-only row that both clusters have. No read shows that.
+bool may_renew_marker(const QueuedItem& queued, const cql::Table& table, const Report& report,
+                      const Observations& observations) {
+    if (queued.progress.delivery != ItemProgress::Delivery::refused || INJECT("sync.resync_refused_renewal"))
+        return false;
+    const bool is_unchanged_key_only = report.rows > 0 && report.cells == 0 && report.statements == 0;
+    return is_unchanged_key_only && (table.default_ttl > 0 || observations.contains({Observation::Kind::marker_ttl,
+                                                                                     table.keyspace, table.name}));
+}
+
 StepOutcome outcome_of_append(const Result<journal::EntryId>& entry) {
     return entry ? StepOutcome{} : StepOutcome{OutcomeKind::outage, to_string(entry.error())};
 }
@@ -329,6 +339,9 @@ Task<StepOutcome> Resyncer::judge(const Target* target, const Result<Report>* re
         auto why = describe_refusals(rows, report);
         co_return cql::reports_unknown_name(why) ? await_schema(rows, why) : StepOutcome{OutcomeKind::refused, why};
     }
+    if (const auto& queued = *target->step.queued;
+        may_renew_marker(queued, target->shape->table(), report, *context_.evidence.observations))
+        co_return StepOutcome{OutcomeKind::refused, queued.progress.error};
     if (report.repaired >= report.differences) co_return StepOutcome{};
     if (findings.awaits_primary || findings.expires_now)
         co_return StepOutcome{OutcomeKind::not_yet, {}, 2 * context_.options.retry.first_pause};

@@ -411,6 +411,27 @@ TEST(Expiry, ALockThatIsRenewedPastTheQuotaLivesOnTheShadow) {
     });
 }
 
+TEST(Expiry, ARenewalThatTheShadowRefusesIsRejected) {
+    Scenario::play({}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        auto& target = world.site(Side::target).cluster();
+        move_locks(scenario, 0, 0, Phase::shadow_sync);
+        Client client(scenario.deployment().contact_points());
+        const std::string insert = "INSERT INTO shop.locks (tenant_id, name) VALUES ('acme', 1)";
+        ASSERT_TRUE(client.execute({insert + " USING TTL 30"}));
+        world.explain_differences();
+        target.refuse_statements_with("INSERT INTO shop.locks");
+        ASSERT_TRUE(client.execute({insert + " USING TTL 600"}));
+        Scenario::await("the rejection", Seconds(10), [&] { return scenario.migration("acme").rejected == 1; });
+        target.refuse_statements_with("");
+        succeed(world, {"rejected", "retry", "acme"});
+        std::this_thread::sleep_for(Seconds(5));
+        scenario.set_links(Side::target, network::cut);
+        std::this_thread::sleep_for(Seconds(60));
+        EXPECT_EQ(target.read("SELECT name FROM shop.locks").value().print(), "(1)");
+    });
+}
+
 TEST(Expiry, ACopyReplacesTheTtlThatAnEarlierMoveHasLeft) {
     Scenario::play({}, [](Scenario& scenario) {
         auto& world = scenario.world();
