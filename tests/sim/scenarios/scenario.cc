@@ -40,14 +40,17 @@ void Scenario::play(Words features, const std::function<void(Scenario&)>& story)
         EXPECT_EQ(status, 0) << "the scenario failed, as printed above";
         return;
     }
+    // NOLINTNEXTLINE(concurrency-mt-unsafe): the child has one thread
+    const SimulationOptions options{.echo_output = std::getenv("PENUMBRA_SIM_LOG") != nullptr};
     History history;
     try {
-        simulate(1,
-                 [&] {
-                     Scenario scenario(Features::parse(features).value(), history);
-                     story(scenario);
-                 },
-                 {.echo_output = std::getenv("PENUMBRA_SIM_LOG") != nullptr});
+        simulate(
+            1,
+            [&] {
+                Scenario scenario(Features::parse(features).value(), history);
+                story(scenario);
+            },
+            options);
     } catch (const std::exception& error) {
         ADD_FAILURE() << error.what();
     }
