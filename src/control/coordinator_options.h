@@ -9,10 +9,12 @@
 #include <vector>
 
 #include "base/clock.h"
+#include "base/inject.h"
 #include "control/model/data_gates.h"
 #include "journal/journal.h"
 #include "routing/phase.h"
 #include "routing/scope.h"
+#include "sync/pending/effect.h"
 
 namespace penumbra::control {
 
@@ -52,10 +54,13 @@ struct CoordinatorOptions {
 };
 
 /// The most pending writes with which a switch or a verify begins. Any number will do if the replay keeps up: it then
-/// works them off in about the age of the oldest one.
+/// works them off in about the age of the oldest one. A hot row collects comparisons until its slow writes give way,
+/// and one resync then ends them all. So comparisons count only if they stay for longer.
 inline std::uint64_t pending_limit(const journal::Owed& pending, const CoordinatorOptions& options) {
     const Micros age(Shard::here().clock().wall_micros() - pending.oldest_appended_at);
-    return age < options.hold_timeout / 2 ? std::max(pending.entries, options.owed_allowed) : options.owed_allowed;
+    if (age < options.hold_timeout / 2) return std::max(pending.entries, options.owed_allowed);
+    const bool are_recent = age < 2 * options.drain_patience && !INJECT("control.count_comparisons_of_hot_row");
+    return options.owed_allowed + (are_recent ? pending.tagged(sync::tag::kCompares) : 0);
 }
 
 }  // namespace penumbra::control

@@ -16,8 +16,14 @@ namespace json = boost::json;
 
 namespace {
 
-bool runs_many_statements(Verb verb) {
-    return verb == Verb::schema_copy || is_cluster_verb(verb) || is_roles_verb(verb);
+/// How many times the usual time the server may take for one request of the verb.
+int timeout_factor(Verb verb) {
+    // These run one statement after another.
+    if (verb == Verb::schema_copy || is_cluster_verb(verb) || is_roles_verb(verb)) return 20;
+    // A change of the primary may wait twice for `late-writes`.
+    const bool may_switch =
+        verb == Verb::switch_ || verb == Verb::reverse || verb == Verb::cancel || verb == Verb::rehearse;
+    return may_switch ? 4 : 1;
 }
 
 const char* origin(AdminFrom from) {
@@ -37,8 +43,7 @@ const char* origin(AdminFrom from) {
 Session::Session(Command command, AdminAddress address, const Surroundings& around, std::ostream& out,
                  std::ostream& err)
     : command_(std::move(command)),
-      // One statement after another, each as long as a server takes for it.
-      client_(std::move(address), around.answer_timeout * (runs_many_statements(command_.verb) ? 20 : 1), around.token),
+      client_(std::move(address), around.answer_timeout * timeout_factor(command_.verb), around.token),
       around_(around),
       out_(out),
       err_(err) {}

@@ -164,8 +164,7 @@ Task<Facts> GateFacts::gather(Migration migration, Move move) {
     facts.verify = migration.verify;
     facts.health = health_.of(migration);
     facts.has_failed_over = migration.sync.failed_over_at.has_value();
-    facts.uncertain_for =
-        surroundings_.owed.delays_switch_for(routing::other(routing::primary_of(migration.phase)), migration.id);
+    facts.uncertain_for = surroundings_.owed.delays_switch_for(migration.id);
     if (const auto creditor = move.creditor()) facts.owed = surroundings_.owed.of(*creditor, migration.id);
     facts.owed_allowed = pending_limit(facts.owed, options_);
     // Penumbra's own verify goes on across a change that keeps its direction.

@@ -28,7 +28,7 @@ Status check_proof(const Migration& migration) {
 }  // namespace
 
 Task<Status> FencedChange::change_alone(ScopeId scope, Move move, bool force, ChangeReport* report) {
-    SwitchDrain drain(options_, surroundings_, scope, move, force);
+    SwitchDrain drain(options_, surroundings_, stop_, scope, move, force);
     const auto is_overtaken = [&] {
         return book_.find(scope)->phase != move.from || replay_scopes_.is_failing_over(scope);
     };

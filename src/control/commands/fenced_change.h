@@ -18,7 +18,7 @@ class FencedChange {
   public:
     FencedChange(const CoordinatorOptions& options, const Surroundings& surroundings, Book& book, Jobs& jobs,
                  const ReplayScopes& replay_scopes, RoutePublisher& routes, Failover& failover,
-                 const CleanupLog& cleanups)
+                 const CleanupLog& cleanups, StopSignal& stop)
         : options_(options),
           surroundings_(surroundings),
           book_(book),
@@ -26,7 +26,8 @@ class FencedChange {
           replay_scopes_(replay_scopes),
           routes_(routes),
           failover_(failover),
-          cleanups_(cleanups) {}
+          cleanups_(cleanups),
+          stop_(stop) {}
 
     /// An ordinary change if that is possible. Otherwise a forced change of the primary is a failover.
     Task<Status> change_or_fail_over(routing::ScopeId scope, Move move, bool force, ChangeReport* report);
@@ -53,6 +54,7 @@ class FencedChange {
     RoutePublisher& routes_;
     Failover& failover_;
     const CleanupLog& cleanups_;
+    StopSignal& stop_;  ///< of the process
     Log log_{"control"};
 };
 

@@ -43,10 +43,11 @@ sync::WatchedRowsPtr partitions_of(const std::set<sync::Rows>& late) {
 
 }  // namespace
 
-SwitchDrain::SwitchDrain(const CoordinatorOptions& options, const Surroundings& surroundings, routing::ScopeId scope,
-                         Move move, bool force)
+SwitchDrain::SwitchDrain(const CoordinatorOptions& options, const Surroundings& surroundings, StopSignal& stop,
+                         routing::ScopeId scope, Move move, bool force)
     : options_(options),
       surroundings_(surroundings),
+      stop_(stop),
       scope_(scope),
       move_(move),
       force_(force),
@@ -66,14 +67,14 @@ Task<void> SwitchDrain::await_pending() {
     if (move_.changes_primary() && !force_ && mode_.slow_writes == proxy::SlowWrites::await) {
         const auto& clock = Shard::here().clock();
         const auto by = Deadline::in(clock, options_.drain_patience / 2);
-        const bool in_time = co_await changed.wait_until(patience_.or_sooner(by), has_caught_up);
+        const bool in_time = co_await changed.wait_until(patience_.or_sooner(by), has_caught_up, &stop_);
         if (in_time) co_return;
         // A repair requires a moment without a write to its row, and a hot row may always have a slow one.
         if (!INJECT("control.switch_awaits_quiet_row")) mode_.slow_writes = proxy::SlowWrites::time_out;
         patience_.at = std::max(patience_.at, clock.now() + options_.drain_patience);
         co_await surroundings_.data_plane.set_catch_up(scope_, mode_);
     }
-    co_await changed.wait_until(patience_, has_caught_up);
+    co_await changed.wait_until(patience_, has_caught_up, &stop_);
 }
 
 /// A client may have read a part of a logged batch that timed out. No resync may run before the replay has completed
@@ -81,9 +82,28 @@ Task<void> SwitchDrain::await_pending() {
 Task<bool> SwitchDrain::await_batches(Deadline by) {
     if (force_ || INJECT("control.switch_ignores_batches")) co_return true;
     const auto& owed = surroundings_.owed;
-    const auto are_complete = [&] { return !owed.awaits_batch(*move_.creditor(), scope_); };
-    const bool in_time = co_await owed.changed().wait_until(by, are_complete);
+    const auto are_complete = [&] { return !owed.batch_delay(*move_.creditor(), scope_); };
+    const bool in_time = co_await owed.changed().wait_until(by, are_complete, &stop_);
     co_return in_time;
+}
+
+/// The replay of a batch with list elements begins only after `late-writes`. If another one has timed out by then,
+/// such batches are refused until the switch ends, so that no third one can follow.
+Task<void> SwitchDrain::await_list_batches() {
+    const auto& clock = Shard::here().clock();
+    const auto delay = [this] { return surroundings_.owed.batch_delay(*move_.creditor(), scope_).value_or(Nanos(0)); };
+    while (!force_ && !stop_.requested() && !mode_.refuses_list_batches && delay() > Nanos(0)) {
+        if (std::exchange(has_awaited_list_batch_, true)) {
+            if (INJECT("control.switch_awaits_quiet_batches")) break;
+            mode_.refuses_list_batches = true;
+            co_await surroundings_.data_plane.set_catch_up(scope_, mode_);
+            const auto by = Deadline::in(clock, options_.drain_patience);
+            std::ignore = co_await surroundings_.data_plane.settle(scope_, nullptr, by);  // finish() waits again.
+        }
+        const auto left = delay();
+        patience_ = Deadline::in(clock, left + options_.drain_patience);
+        std::ignore = co_await await_batches(Deadline::in(clock, left));
+    }
 }
 
 /// A counter update that the shadow did not confirm stays pending for seconds, and the next one may follow before it
@@ -130,7 +150,10 @@ Task<void> SwitchDrain::end() {
 Task<void> SwitchDrain::catch_up() {
     if (!move_.must_drain()) co_return;
     const auto& clock = Shard::here().clock();
-    const auto may_go_on = [&](int round) { return round < kRoundsPerAttempt && !patience_.passed(clock.now()); };
+    const auto may_go_on = [&](int round) {
+        return round < kRoundsPerAttempt && !patience_.passed(clock.now()) && !stop_.requested();
+    };
+    if (move_.changes_primary()) co_await await_list_batches();
     for (int round = 0; may_go_on(round); ++round) {
         const auto round_began = clock.now();
         if (move_.changes_primary()) {
@@ -161,7 +184,7 @@ Nanos SwitchDrain::budget() const {
 }
 
 bool SwitchDrain::next_attempt() {
-    return std::exchange(has_timed_out_, false) && !is_stuck_ && attempt_++ < kLastAttempt;
+    return std::exchange(has_timed_out_, false) && !is_stuck_ && !stop_.requested() && attempt_++ < kLastAttempt;
 }
 
 Task<Status> SwitchDrain::finish(Deadline by) {
@@ -173,8 +196,8 @@ Task<Status> SwitchDrain::finish(Deadline by) {
     if (!done || !move_.changes_primary()) co_return done;
     // The gates were asked before the catch-up, and the replay may have added follow-ups.
     const bool awaits_batch =
-        surroundings_.owed.awaits_batch(*move_.creditor(), scope_) && !INJECT("control.switch_ignores_batches");
-    if (!force_ && (surroundings_.owed.delays_switch_for(*move_.creditor(), scope_) || awaits_batch))
+        surroundings_.owed.batch_delay(*move_.creditor(), scope_) && !INJECT("control.switch_ignores_batches");
+    if (!force_ && (surroundings_.owed.delays_switch_for(scope_) || awaits_batch))
         co_return fail(Errc::conflict,
                        "journal_drained: an unacknowledged write may still be applied; nothing changed, so try again");
     co_await restart_late_reads();

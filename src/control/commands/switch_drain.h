@@ -15,8 +15,9 @@ namespace penumbra::control {
 /// not suffice, the caller releases the clients and makes the next attempt.
 class SwitchDrain {
   public:
-    SwitchDrain(const CoordinatorOptions& options, const Surroundings& surroundings, routing::ScopeId scope, Move move,
-                bool force);
+    /// After `stop`, catch_up() waits no longer for the replay, and the next attempt is the last.
+    SwitchDrain(const CoordinatorOptions& options, const Surroundings& surroundings, StopSignal& stop,
+                routing::ScopeId scope, Move move, bool force);
 
     /// Waits for the writes that are in flight or pending, in rounds that get shorter. If a write from before the
     /// command stays pending, the next attempt is the last.
@@ -33,6 +34,7 @@ class SwitchDrain {
     Task<void> await_pending();
     /// Returns false at the deadline.
     Task<bool> await_batches(Deadline by);
+    Task<void> await_list_batches();
     Task<void> defer_counters();
     /// Returns the number of resyncs that it has appended.
     Task<Result<std::size_t>> resync_late_rows();
@@ -43,6 +45,7 @@ class SwitchDrain {
 
     const CoordinatorOptions& options_;
     const Surroundings& surroundings_;
+    StopSignal& stop_;
     const routing::ScopeId scope_;
     const Move move_;
     const bool force_;
@@ -52,6 +55,7 @@ class SwitchDrain {
     std::set<sync::Rows> resynced_;  ///< late rows; only a request that touches `watched_` can have read more of them
     sync::WatchedRowsPtr watched_;
     proxy::CatchUpMode mode_;
+    bool has_awaited_list_batch_ = false;
     bool is_stuck_ = false;
     bool has_timed_out_ = false;
 };

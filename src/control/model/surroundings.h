@@ -135,10 +135,8 @@ class OwedWrites {
     /// Notified when entries have ended.
     virtual const Notifier& changed() const = 0;
     /// See sync::FollowUps for these four.
-    virtual std::optional<Nanos> delays_switch_for(routing::Side /*shadow*/, routing::ScopeId) const {
-        return std::nullopt;
-    }
-    virtual bool awaits_batch(routing::Side /*shadow*/, routing::ScopeId) const { return false; }
+    virtual std::optional<Nanos> delays_switch_for(routing::ScopeId) const { return std::nullopt; }
+    virtual std::optional<Nanos> batch_delay(routing::Side /*shadow*/, routing::ScopeId) const { return std::nullopt; }
     virtual std::set<sync::Rows> late_rows(routing::Side /*shadow*/, routing::ScopeId) { return {}; }
     virtual Task<Status> resync_follow_ups(routing::Side /*shadow*/, routing::ScopeId, std::set<sync::Rows>) {
         co_return ok();
@@ -194,11 +192,11 @@ class JournalOwed final : public OwedWrites {
     journal::Owed total() const override;
     std::uint64_t bytes() const override;
     const Notifier& changed() const override { return journal_.changed(); }
-    std::optional<Nanos> delays_switch_for(routing::Side shadow, routing::ScopeId scope) const override {
-        return follow_ups_.delays_switch_for(shadow, scope);
+    std::optional<Nanos> delays_switch_for(routing::ScopeId scope) const override {
+        return follow_ups_.delays_switch_for(scope);
     }
-    bool awaits_batch(routing::Side shadow, routing::ScopeId scope) const override {
-        return follow_ups_.awaits_batch(shadow, scope);
+    std::optional<Nanos> batch_delay(routing::Side shadow, routing::ScopeId scope) const override {
+        return follow_ups_.batch_delay(shadow, scope);
     }
     std::set<sync::Rows> late_rows(routing::Side shadow, routing::ScopeId scope) override {
         return follow_ups_.late_rows(shadow, scope);

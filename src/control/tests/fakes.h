@@ -136,7 +136,7 @@ class FakeOwed final : public OwedWrites {
     }
     std::uint64_t bytes() const override { return 4096; }
     const Notifier& changed() const override { return changed_; }
-    std::optional<Nanos> delays_switch_for(routing::Side /*shadow*/, routing::ScopeId scope) const override {
+    std::optional<Nanos> delays_switch_for(routing::ScopeId scope) const override {
         return scope == uncertain ? std::optional<Nanos>(Seconds(30)) : std::nullopt;
     }
     std::set<routing::ScopeId> take_lost_follow_ups() override { return std::exchange(lost_follow_ups, {}); }

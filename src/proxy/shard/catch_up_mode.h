@@ -14,6 +14,8 @@ struct CatchUpMode {
     std::optional<routing::Side> defers_counters_for = {};
     /// The same row may always have a slow write in flight. This applies only to writes that a resync waits for.
     SlowWrites slow_writes = SlowWrites::await;
+    /// Logged batches that have list elements and rows of both primaries get OVERLOADED.
+    bool refuses_list_batches = false;
 
     bool operator==(const CatchUpMode&) const = default;
 };

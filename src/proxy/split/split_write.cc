@@ -118,8 +118,22 @@ Status check_replay_time(const SplitRequest& request) {
     return ok();
 }
 
+/// The timeout of such a batch would make a switch wait for `late-writes` again.
+bool gives_way_to_switch(const SplitRequest& request, const WriteParts& parts) {
+    bool has_list_elements = false;
+    bool is_refused = false;
+    for (const auto& part : parts.parts()) {
+        for (const auto& guard : part.guards) has_list_elements |= !guard.probes.empty();
+        for (const auto scope : part.route.scopes)
+            is_refused |= request.shard.gate(scope).catch_up.refuses_list_batches;
+    }
+    return has_list_elements && is_refused;
+}
+
 Status check_atomic(const SplitRequest& request, const WriteParts& parts) {
     TRY(check_replay_time(request));
+    if (parts.is_repeatable() && gives_way_to_switch(request, parts))
+        return fail(Errc::overloaded, "a switch is waiting for earlier logged batches with list elements. Try again");
     if (parts.is_repeatable()) return ok();
     return fail(Errc::unsupported,
                 "a logged batch cannot be atomic if it calls a user function, has a time without a zone, computes a "

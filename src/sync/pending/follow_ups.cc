@@ -103,15 +103,19 @@ FollowUps::Batch FollowUps::batch_before(routing::Side shadow, const Item& follo
     const auto is_waiting = [&](const Item& batch) {
         return batch.has_list_elements && Micros(now - batch.entry.appended_at) < window_;
     };
-    // The source gets a batch first, so a target that is its shadow has no part of its own until the replay begins.
-    const bool follows_source = shadow == routing::Side::target && side_of_stream(follow_up.entry.stream) == shadow &&
-                                !INJECT("sync.switch_awaits_list_batches");
     const auto& row = follow_up.rows.front();
-    if (!follows_source && rows_.has_batch(row, is_waiting)) return Batch::waiting;
+    // The source gets a batch first, so a target that is its shadow has no part of its own until the replay begins. The
+    // resync of a late list write overwrites that list, and would hide the batch's elements too.
+    const bool follows_source =
+        shadow == routing::Side::target && !rows_.late_list_write(shadow, follow_up.scope(), row);
+    const bool is_harmless = (follows_source || follow_up.terms.is_confirmed) &&
+                             side_of_stream(follow_up.entry.stream) == shadow &&
+                             !INJECT("sync.switch_awaits_list_batches");
+    if (!is_harmless && rows_.has_batch(row, is_waiting)) return Batch::waiting;
     return rows_.has_batch(row, std::not_fn(is_waiting)) ? Batch::running : Batch::none;
 }
 
-std::optional<Nanos> FollowUps::delays_switch_for(routing::Side shadow, routing::ScopeId scope) {
+std::optional<Nanos> FollowUps::delays_switch_for(routing::ScopeId scope) {
     if (const std::lock_guard lock(mutex_); lost_.contains(scope)) return window_;
     const auto now = Shard::here().clock().now();
     std::optional<Nanos> longest;
@@ -121,22 +125,27 @@ std::optional<Nanos> FollowUps::delays_switch_for(routing::Side shadow, routing:
         for (const auto& item : open.known) {
             if (item.terms.is_unawaited) continue;
             // A range takes too long for a hold. A write that the primary has refused must not reach the next one.
-            if (item.is_range() || item.terms.is_refused || batch_before(shadow, item) == Batch::waiting ||
-                INJECT("sync.switch_awaits_follow_ups"))
+            if (item.is_range() || item.terms.is_refused || INJECT("sync.switch_awaits_follow_ups"))
                 longest = std::max(longest.value_or(Nanos(0)), item.due - now);
         }
     }
     return longest;
 }
 
-bool FollowUps::awaits_batch(routing::Side shadow, routing::ScopeId scope) {
+std::optional<Nanos> FollowUps::batch_delay(routing::Side shadow, routing::ScopeId scope) {
+    std::optional<Nanos> longest;
     if (journal_.owed_of(write_stream(routing::Side::target), routing::kDefaultScope.value()).entries == 0)
-        return false;
-    return std::ranges::any_of(routing::kSides, [&](routing::Side side) {
-        return std::ranges::any_of(rows_.follow_ups(side, scope).known, [&](const Item& item) {
-            return !item.terms.is_unawaited && batch_before(shadow, item) != Batch::none;
-        });
-    });
+        return longest;
+    const auto now = Shard::here().clock().now();
+    for (const auto side : routing::kSides) {
+        for (const auto& item : rows_.follow_ups(side, scope).known) {
+            const auto batch = item.terms.is_unawaited ? Batch::none : batch_before(shadow, item);
+            // A batch is older than its own follow-ups.
+            const auto left = batch == Batch::waiting ? item.due - now : Nanos(0);
+            if (batch != Batch::none) longest = std::max(longest.value_or(Nanos(0)), left);
+        }
+    }
+    return longest;
 }
 
 std::set<Rows> FollowUps::late_rows(routing::Side shadow, routing::ScopeId scope) {

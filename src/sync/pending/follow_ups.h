@@ -56,10 +56,11 @@ class FollowUps {
     /// The least time until no write of the scope can arrive any more. Nothing if none can.
     std::optional<Nanos> uncertain_for(routing::ScopeId scope);
     /// The least time until a resync by a switch can stand for the scope's follow-ups. Nothing if it can now,
-    /// or as soon as awaits_batch() is false. `shadow` is the present one.
-    std::optional<Nanos> delays_switch_for(routing::Side shadow, routing::ScopeId scope);
-    /// Whether the replay has yet to complete a logged batch with the rows of one of the scope's follow-ups.
-    bool awaits_batch(routing::Side shadow, routing::ScopeId scope);
+    /// or as soon as batch_delay() is nothing.
+    std::optional<Nanos> delays_switch_for(routing::ScopeId scope);
+    /// Nothing unless the replay has yet to complete a logged batch with the rows of one of the scope's follow-ups. The
+    /// replay of all such batches has begun after this time. `shadow` is the present one.
+    std::optional<Nanos> batch_delay(routing::Side shadow, routing::ScopeId scope);
     /// The rows and partitions that a late write may still change. Leaves out those, and spilled follow-ups.
     std::set<Rows> late_rows(routing::Side shadow, routing::ScopeId scope);
     /// Makes some of those pending for `shadow` now. The follow-ups stay. Call it where a late write that has arrived

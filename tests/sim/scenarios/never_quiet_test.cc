@@ -271,6 +271,51 @@ TEST(NeverQuiet, ABatchWithListElementsThatTimedOutAllowsASwitch) {
     });
 }
 
+/// The target is the primary of acme, and the source is that of birch.
+constexpr auto kBatchWithBirch =
+    "BEGIN BATCH UPDATE shop.feeds SET n = 1, events = events + [1] WHERE tenant_id = 'acme' AND id = {0}; "
+    "UPDATE shop.notes SET n = 5 WHERE tenant_id = 'birch' AND id = {0}; APPLY BATCH";
+
+/// The application sees each batch once and whole, or not at all. Returns how many it sees.
+std::size_t count_whole_batches(BusyTenant& tenant) {
+    tenant.expect_equal_in_the_end("SELECT * FROM shop.feeds");
+    const auto ids = tenant.send("SELECT id FROM shop.notes WHERE tenant_id = 'birch'").value();
+    EXPECT_EQ(tenant.read("SELECT id FROM shop.feeds WHERE tenant_id = 'acme'"), ids.print());
+    EXPECT_THAT(tenant.read("SELECT n, events FROM shop.feeds WHERE tenant_id = 'acme'"),
+                testing::MatchesRegex(R"((\(1, \[1\]\) ?)+)"));
+    return ids.rows.size();
+}
+
+TEST(NeverQuiet, AReverseWaitsOnlyForABatchThatThePrimaryDidNotConfirm) {
+    for (const auto side : routing::kSides) {
+        play([side](BusyTenant& tenant, World& world) {
+            tenant.switch_quickly();
+            (side == Side::source ? tenant.source() : tenant.target()).time_out_writes(1, kLate);
+            ASSERT_FALSE(tenant.send(fmt::format(kBatchWithBirch, 1)));
+            const auto began = elapsed();
+            succeed(world, {"reverse", "acme"});
+            EXPECT_EQ(elapsed() - began > Seconds(2), side == Side::target);
+            EXPECT_EQ(count_whole_batches(tenant), 1U);
+        });
+    }
+}
+
+TEST(NeverQuiet, BatchesWithListElementsThatAlwaysTimeOutAllowAReverse) {
+    play([](BusyTenant& tenant, World& world) {
+        tenant.switch_quickly();
+        // The replay sends the other cells with an empty list, and finds the elements there.
+        tenant.target().time_out_writes_with("events + [1]", Nanos(0));
+        tenant.keep_starting(kBatchWithBirch);
+        const auto began = elapsed();
+        succeed(world, {"reverse", "acme"});
+        EXPECT_LT(elapsed() - began, 4 * kLateWrites);
+        tenant.target().time_out_writes_with("", std::nullopt);
+        std::this_thread::sleep_for(Seconds(3));
+        EXPECT_GT(tenant.successes, 0) << "the refusals end with the switch";
+        EXPECT_GT(count_whole_batches(tenant), 10U);
+    });
+}
+
 TEST(NeverQuiet, ASwitchWaitsForABatchWithTheRowOfALateWrite) {
     Scenario::play({}, [](Scenario& scenario) {
         BusyTenant tenant(scenario);
@@ -369,6 +414,21 @@ TEST(NeverQuiet, AHotCounterWhoseUpdatesTimeOutAllowsASwitch) {
 TEST(NeverQuiet, AHotListWhoseAppendsTimeOutAllowsASwitch) {
     switch_beside_steady_timeouts("UPDATE shop.feeds SET events = events + [{0}] WHERE tenant_id = 'acme' AND id = 1",
                                   "feeds SET events = events + [{0}]", kEvents);
+}
+
+TEST(NeverQuiet, AHotListWithThousandsOfPendingComparisonsAllowsASwitch) {
+    play([](BusyTenant& tenant, World& world) {
+        tenant.source().delay_responses_to_writes_with("events + [2]", kSlow);
+        tenant.keep_starting("UPDATE shop.feeds SET events = events + [2] WHERE tenant_id = 'acme' AND id = 1");
+        Client client(world.deployment.contact_points());
+        for (int appends = 0; appends < 3000 && tenant.pending() < 1100; appends += 100) {
+            for (int i = 0; i < 100; ++i) ASSERT_TRUE(client.execute({kAppend}));
+        }
+        ASSERT_GE(tenant.pending(), 1100);
+        succeed(world, {"switch", "acme", "--to", "target_primary"});
+        tenant.source().delay_responses_to_writes_with("", Nanos(0));
+        tenant.expect_equal_in_the_end(kEvents);
+    });
 }
 
 TEST(NeverQuiet, AHotRowWhoseConditionalWritesTimeOutAllowsASwitch) {

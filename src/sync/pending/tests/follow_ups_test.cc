@@ -110,7 +110,7 @@ TEST_F(FollowUpsTest, OneThatOnlyAwaitsAReplicaDelaysNoSwitch) {
 }
 
 TEST_F(FollowUpsTest, OnlyARefusedWriteDelaysASwitch) {
-    const auto delay = [this] { return ask([this] { return follow_ups->delays_switch_for(kShadow, scope); }); };
+    const auto delay = [this] { return ask([this] { return follow_ups->delays_switch_for(scope); }); };
     ASSERT_TRUE(add());
     clock.advance(Seconds(10));
     on_shard([this] {
@@ -125,7 +125,7 @@ TEST_F(FollowUpsTest, OnlyARefusedWriteDelaysASwitch) {
 TEST_F(FollowUpsTest, AScopeKeepsHalfOfTheWindowInMemory) {
     window = 100;
     reopen();
-    const auto delay = [this] { return ask([this] { return follow_ups->delays_switch_for(kShadow, scope); }); };
+    const auto delay = [this] { return ask([this] { return follow_ups->delays_switch_for(scope); }); };
     for (int i = 0; i < 50; ++i) ASSERT_TRUE(add());
     EXPECT_EQ(delay(), std::nullopt);
     ASSERT_TRUE(add());
