@@ -140,6 +140,12 @@ void TimestampFloors::add_stray(routing::Side side, cql::Token token, std::int64
     highest_.lift(timestamp, now);
 }
 
+void TimestampFloors::pass_stray(routing::Side from, cql::Token token, std::int64_t timestamp, std::int64_t now) {
+    if (!has_strays(from, now) || INJECT("sync.copy_without_stray")) return;
+    const auto stray = std::min(timestamp, std::max(on(from).of_all.get(now), on(from).slots.of(token, now)));
+    if (stray > now - kMostSkew) add_stray(routing::other(from), token, stray, now);
+}
+
 bool TimestampFloors::is_below_stray(routing::Side side, cql::Token token, std::int64_t timestamp,
                                      std::int64_t now) const {
     // A driver's retry of the failed write has the same timestamp, and passes.

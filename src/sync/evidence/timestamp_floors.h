@@ -58,6 +58,8 @@ class TimestampFloors {
     std::int64_t highest(std::int64_t shadow_since, std::int64_t now) const;
 
     void add_stray(routing::Side side, cql::Token token, std::int64_t timestamp, std::int64_t now);
+    /// Call it when a cell of the cluster `from` is written to the other one. Its timestamp may be a stray.
+    void pass_stray(routing::Side from, cql::Token token, std::int64_t timestamp, std::int64_t now);
     /// If this is false, is_below_stray() is false for every write.
     bool has_strays(routing::Side side, std::int64_t now) const { return on(side).latest.get(now) > now - kMostSkew; }
     bool is_below_stray(routing::Side side, cql::Token token, std::int64_t timestamp, std::int64_t now) const;

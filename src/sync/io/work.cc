@@ -28,6 +28,14 @@ void Work::raise_floor(const RowKey& key, std::int64_t timestamp) const {
     floors.raise(key.token, std::max(timestamp, now + floors.lead(now)), now);
 }
 
+void Work::pass_strays(const std::vector<KeyedWrite>& writes) const {
+    const auto now = wall_micros();
+    for (const auto& one : writes) {
+        if (one.write.ttl_at)  // A deletion has none.
+            options.evidence.floors->pass_stray(pair.primary, one.key.token, one.write.timestamp.value_or(0), now);
+    }
+}
+
 Task<Status> Work::know_schemas() {
     WaitNote::Wait wait(options.note);
     const auto& changed = *options.evidence.clusters_changed;

@@ -54,6 +54,8 @@ class Work {
     }
     /// Call it before a write whose timestamp the primary does not have for that cell, or hides. See TimestampFloors.
     void raise_floor(const RowKey& key, std::int64_t timestamp = 0) const;
+    /// Call it before the primary's cells are written to the shadow. See TimestampFloors::pass_stray().
+    void pass_strays(const std::vector<KeyedWrite>& writes) const;
 
     /// Until both clusters have told their schema: after a restart one may be away.
     Task<Status> know_schemas();

@@ -69,6 +69,7 @@ Task<Status> write_rows(Work* work, ShapePtr shape, std::vector<RowItem> rows, s
         }
         if (!row.image.wholes.empty()) wholes->push_back(std::move(row));
     }
+    work->pass_strays(*writes);
     AWAIT_OK(work->to.write_all(std::move(writes), RowWriter::Together::yes));
     const KeyOnlyRows::Guess guess{routing::other(work->pair.primary)};
     record_key_only(work->options.evidence, work->pair.scope_id, *shape, bare, guess);

@@ -255,6 +255,7 @@ Task<Status> CellRepair::repair_gently(ShapePtr shape, Suspects suspects) {
         remove.erase(kept.begin(), kept.end());
         for (auto& one : plan_deletes(*shape, key, remove, own_times)) add(std::move(one));
     }
+    work_.pass_strays(*writes);
     auto done = co_await work_.to.write_all(std::move(writes));
     co_return done;
 }
@@ -349,6 +350,7 @@ Task<Status> CellRepair::force_at(ShapePtr shape, Suspect* suspect, std::int64_t
             to->push_back({shape, key, std::move(one)});
     }
     for (const auto& one : *to) work_.raise_floor(key, one.write.timestamp.value_or(0));
+    work_.pass_strays(*to);
     AWAIT_OK(work_.to.write_all(to));
     for (const auto& [primary, shadow] : lists) {
         AWAIT_OK(repair_list(&rows_, shape, suspect, primary, shadow));

@@ -140,6 +140,26 @@ TEST(Timestamps, AFailedWriteHidesNoWriteAfterASwitch) {
     });
 }
 
+TEST(Timestamps, AFailedWriteHidesNoWriteAfterAResyncAndAReverse) {
+    Scenario::play({}, [](Scenario& scenario) {
+        stand_by_with_docs(scenario);
+        const auto written_on = [&scenario](Side side) {
+            return scenario.world().site(side).cluster().read("SELECT writetime(v) FROM shop.docs").value().print();
+        };
+        ASSERT_TRUE(update_doc(scenario, "v = 1", Seconds(55)));
+        scenario.world().site(Side::source).cluster().refuse_writes(Seconds(1));
+        ASSERT_FALSE(update_doc(scenario, "v = 1", Seconds(0)));
+        scenario.change_primary("acme");
+        ASSERT_NE(written_on(Side::source), written_on(Side::target));
+        // This write loses on both clusters. Its resync gives the source the timestamp of the failed write.
+        ASSERT_TRUE(update_doc(scenario, "v = 0", Seconds(3600)));
+        scenario.change_primary("acme");
+        ASSERT_EQ(written_on(Side::source), written_on(Side::target));
+        EXPECT_FALSE(update_doc(scenario, "v = 2", Seconds(45)));
+        EXPECT_TRUE(update_doc(scenario, "v = 3", Seconds(0)));
+    });
+}
+
 TEST(Timestamps, AFailedWriteHidesNoWriteAfterASwitchAndACrash) {
     Scenario::play({}, [](Scenario& scenario) {
         stand_by_with_docs(scenario);
