@@ -115,6 +115,8 @@ struct SyncRecord {
     std::optional<WallMicros> switched_at = std::nullopt;  ///< when the shadow last became the primary
     WallMicros writer_died_at = 0;  ///< of the last event::WriterDied that no verify has followed
     sync::Divergence divergence = {};  ///< what the last verify found in the rows of a suspect primary
+    /// Only in source_only. Single replicas of the target may keep rows of an earlier attempt, which a quorum misses.
+    bool has_uneven_replicas = false;
 
     /// The clusters may differ for a reason that Penumbra resolves by itself.
     bool is_in_doubt() const { return doubts.open() != nullptr; }

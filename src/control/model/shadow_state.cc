@@ -45,8 +45,12 @@ class Transition {
         sync_.failed_over_at.reset();
         sync_.is_promoting = false;
         if (!was_shadowed && is_shadowed()) {
+            const bool is_uneven = sync_.has_uneven_replicas && !INJECT("control.forget_uneven_replicas");
             begin_shadowing(change.cleaned_at);
-            if (!change.shadow_was_empty) {
+            if (is_uneven) {
+                doubt({.why = "single replicas of the target may have rows of an earlier attempt",
+                       .is_of_replicas = true});
+            } else if (!change.shadow_was_empty) {
                 doubt(Cause::unknown, "the target was not seen to be empty before the copy");
             } else if (change.has_late_writes) {
                 // Such a write can delete what a resync has written to the target, and a copy deletes nothing.
@@ -144,6 +148,7 @@ class Transition {
     void operator()(const event::DifferencesSeen& seen) { doubt(Cause::unexplained, seen.why, seen.rows); }
 
     void operator()(const event::ReplicasLackRows& gap) {
+        sync_.has_uneven_replicas |= migration_.phase == Phase::source_only;
         doubt({.cause = gap.needs_operator ? Cause::differs : Cause::unexplained,
                .why = gap.why,
                .rows = gap.rows,
@@ -271,7 +276,8 @@ class Transition {
         sync_ = {.cleaned_at = is_complete ? sync_.cleaned_at : 0,
                  .has_only_copy = sync_.has_only_copy || sync_.is_primary_suspect() || (is_complete && had_differences),
                  .is_unconfirmed = sync_.is_unconfirmed,
-                 .switched_at = sync_.switched_at};
+                 .switched_at = sync_.switched_at,
+                 .has_uneven_replicas = !is_complete && std::ranges::any_of(sync_.doubts, &Doubt::is_of_replicas)};
         if (is_complete) return;
         migration_.shadow_since.reset();
         copy_ = {};

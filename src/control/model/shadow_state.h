@@ -87,6 +87,7 @@ struct DifferencesSeen {
 };
 
 /// Replicas of the shadow may lack rows that a quorum has. The read repair of a verify at ALL gives them those rows.
+/// In source_only it is about the rows that an earlier attempt has left on the target, and counts for the next one.
 struct ReplicasLackRows {
     std::string why;
     sync::Extent rows = sync::Extent::all();

@@ -58,7 +58,10 @@ void LossWatch::see_replication(Side side) {
     const auto why = fmt::format("the {} has new replicas of {}", routing::to_string(side), fmt::join(raised, ", "));
     std::size_t affected = 0;
     for (const auto& [id, migration] : book_.all()) {
-        if (!routing::is_shadowed(migration.phase) || routing::primary_of(migration.phase) == side) continue;
+        // A cancel leaves its rows on the target.
+        const bool was_cancelled = migration.phase == routing::Phase::source_only && migration.last_switch;
+        if (!(routing::is_shadowed(migration.phase) || was_cancelled) || routing::primary_of(migration.phase) == side)
+            continue;
         affected += doubt_keyspaces(migration, raised, why) ? 1 : 0;
     }
     if (affected > 0) log_.warn(why + "; a verify at ALL gives them their rows", {kv("migrations", affected)});

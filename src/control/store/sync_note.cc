@@ -131,6 +131,7 @@ void decode_note(const json::value& in, Migration& migration) {
     record.has_only_copy = etcd::flag(proof ? *proof : in, "only_copy");
     record.is_unconfirmed = etcd::flag(in, "unconfirmed");
     record.is_rebuilt = etcd::flag(in, "rebuilt");
+    record.has_uneven_replicas = etcd::flag(in, "uneven_replicas");
     record.has_newer_values = etcd::flag(in, "newer_values");
     record.repair_has_run = etcd::flag(in, "repaired");
     if (proof) {
@@ -159,6 +160,7 @@ std::string encode_sync(const SyncRecord& record) {
                                         {"rebuilt", record.is_rebuilt},
                                         {"repaired", record.repair_has_run},
                                         {"newer_values", record.has_newer_values},
+                                        {"uneven_replicas", record.has_uneven_replicas},
                                         {"promoting", record.is_promoting},
                                         {"cleaned_at", record.cleaned_at},
                                         {"switched_at", record.switched_at.value_or(0)},

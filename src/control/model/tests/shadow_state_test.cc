@@ -1,5 +1,6 @@
 #include "control/model/shadow_state.h"
 
+#include <algorithm>
 #include <array>
 #include <functional>
 #include <random>
@@ -251,6 +252,17 @@ TEST(ShadowState, ACopyIsNoProof) {
     EXPECT_EQ(health_of(copied, {}).next_job, NextJob::verify);
     EXPECT_EQ(health_of(copied, {}).severity, Severity::busy);
     EXPECT_EQ(health_of(after_letters({"shadow_async", "copy", "copied"}).migration, {}).next_job, NextJob::repair);
+}
+
+TEST(ShadowState, UnevenReplicasOutlastACancel) {
+    const auto reads_all_replicas = [](const std::vector<std::string>& names) {
+        const auto migration = proven_and(names);
+        return std::ranges::any_of(migration.sync.doubts, &Doubt::is_of_replicas);
+    };
+    EXPECT_FALSE(reads_all_replicas({"source_only", "async_into_empty"}));
+    EXPECT_TRUE(reads_all_replicas({"source_only", "replicas_lack_b", "async_into_empty"}));
+    EXPECT_TRUE(reads_all_replicas({"replicas_lack_b", "source_only", "async_into_empty"}));
+    EXPECT_FALSE(reads_all_replicas({"replicas_lack_b", "verify", "clean", "source_only", "async_into_empty"}));
 }
 
 TEST(ShadowState, AVerifyThatGaveWayToACopyIsRepeated) {

@@ -43,6 +43,13 @@ TEST(SyncNote, KeepsTheExtentOfEachDoubt) {
     EXPECT_EQ(reopened(migration, encode_sync(migration.sync)).sync, migration.sync);
 }
 
+TEST(SyncNote, KeepsTheUnevenReplicasOfACancelledMigration) {
+    auto migration = verified_standby();
+    apply(migration, event::PhaseChanged{routing::Phase::source_only}, 6);
+    apply(migration, event::ReplicasLackRows{"why"}, 7);
+    EXPECT_TRUE(reopened(migration, encode_sync(migration.sync)).sync.has_uneven_replicas);
+}
+
 TEST(SyncNote, ManyPartitionsAreStoredAsASmallSuperset) {
     sync::Extent::Tables tables;
     for (std::int64_t token = 0; token < 10'000; ++token)
