@@ -683,6 +683,24 @@ ROUNDS = {
         "create_first:992872 follow_advice:986655 create_table:793645 link_outage:148258 worker:989358 cancel:483473 "
         "link_outage:583227",
     ),
+    "a_resync_passes_a_stray_timestamp_on": (
+        14003220,
+        "counters statics batches reads_over_tenants concurrent_clients skewed_clocks",
+        "create_first:8884 run:289700 run:71757 cancel:237735 cleanup:861252 run:146072 follow_advice:630627 "
+        "client_clock_jumps:792967 cancel:303427",
+    ),
+    "the_loss_of_a_site_takes_the_ttls_that_a_gate_has_named": (
+        14003617,
+        "collections counters concurrent_clients ttl_elements",
+        "create_first:968115 run:658106 site_lost:859973 wait:819612",
+    ),
+    "a_pending_deletion_explains_the_rows_of_older_files": (
+        14003459,
+        "intent_durability collections shared_tables old_timestamps future_timestamps concurrent_clients "
+        "consistency_levels skewed_clocks",
+        "create_first:179040 run:28260 proxy_frozen:162147 create:543139 unused_objects_change:598718 "
+        "cluster_snapshot:750266 run:712361 run:654990 cluster_older_files:993166",
+    ),
     "a_crash_keeps_the_ttls_that_were_seen": (
         9000488,
         "key_only_tables collections shared_tables ttl_locks",

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "sim/os/network.h"
+#include "sim/os/simulation.h"
 #include "sim/steps/step.h"
 
 namespace penumbra::sim::rounds {
@@ -62,7 +63,7 @@ void lose_links(World& world, Dice& dice, Side side) {
 }
 
 /// No proxy can help the rows whose authority loses them. A shadow that has them is their only copy.
-void restart_damaged(World& world, Side side) {
+void restart_damaged(World& world, Side side, Nanos stopped_at) {
     // A write that only one replica of three has kept would come and go with the quorum.
     world.site(side).cluster().repair();
     const bool is_known = world.refresh();
@@ -78,7 +79,11 @@ void restart_damaged(World& world, Side side) {
         const auto* const owner = world.owner_of(*partition);
         if (is_authority && !has_values && owner && owner->is_shadowed() && owner->sync != "not_copied" &&
             world.is_right_on(other(side), *partition)) {
-            world.only_copies[partition].whole_on = other(side);
+            // A skewed deletion of the partition may still await its resync, and then explains each row that the shadow
+            // lacks. That resync must save what it replaces.
+            const bool is_explained = world.features.has(Feature::skewed_clocks) && owner->pending > 0 &&
+                                      partition->was_deleted_since(stopped_at - Seconds(1));
+            if (!is_explained) world.only_copies[partition].whole_on = other(side);
         } else {
             world.only_copies.erase(partition);
         }
@@ -98,7 +103,7 @@ void lose_power(World& world, Dice& dice, Side side) {
     world.site(side).cluster().lose_last_writes(Seconds(10));
     world.only_copies.clear();
     world.has_lost_tombstones = true;
-    begin_outage(world, dice, side, [&world, side] { restart_damaged(world, side); });
+    begin_outage(world, dice, side, [&world, side, at = elapsed()] { restart_damaged(world, side, at); });
 }
 
 void return_from_files(World& world, Dice& dice, Side side) {
@@ -109,8 +114,8 @@ void return_from_files(World& world, Dice& dice, Side side) {
     world.site(side).cluster().restore(files);
     world.only_copies.clear();
     world.has_lost_tombstones = true;
-    begin_outage(world, dice, side, [&world, side] {
-        restart_damaged(world, side);
+    begin_outage(world, dice, side, [&world, side, at = elapsed()] {
+        restart_damaged(world, side, at);
         world.allow_scans();
     });
 }
@@ -125,7 +130,7 @@ void rebuild(World& world, Dice& dice, Side side) {
     world.give_up(side);
     world.older_files = {};
     world.is_cluster_rebuilt = true;
-    begin_outage(world, dice, side, [&world, side] { restart_damaged(world, side); });
+    begin_outage(world, dice, side, [&world, side, at = elapsed()] { restart_damaged(world, side, at); });
 }
 
 void reset_links(World& world, Dice& dice, Side side) {

@@ -228,6 +228,9 @@ void lose_site(World& world, Dice& dice) {
     for (auto* partition : world.application.tables.partitions()) {
         if (const auto* const owner = world.owner_of(*partition); owner && survives_site_loss(*owner)) {
             promised.push_back(partition);
+            // No cluster has these TTLs any more, as the status had warned.
+            if (owner->primary() == lost && partition->has_ttl_named_in(owner->unknown_ttls))
+                world.excuse(*partition, "named_element_ttl");
         } else if (world.authority_of(*partition) == lost) {
             world.excuse(*partition, "site_lost");
         }
