@@ -701,6 +701,12 @@ ROUNDS = {
         "create_first:179040 run:28260 proxy_frozen:162147 create:543139 unused_objects_change:598718 "
         "cluster_snapshot:750266 run:712361 run:654990 cluster_older_files:993166",
     ),
+    "a_lost_journal_copies_no_expired_lock_back": (
+        14000988,
+        "fleet key_only_tables logins ttl_locks",
+        "create_first:620567 unused_objects_change:625587 worker_lost_in_copy:50497 state_backup:407150 "
+        "rollout:444457 link_outage:230557 run:872648 state_restore:365261",
+    ),
     "a_crash_keeps_the_ttls_that_were_seen": (
         9000488,
         "key_only_tables collections shared_tables ttl_locks",

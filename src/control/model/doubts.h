@@ -31,7 +31,7 @@ struct Doubt {
     bool precedes_verify = false;  ///< the last verify began after this doubt
     /// Replicas of the shadow may lack rows that a quorum has, so the verify reads at ALL.
     bool is_of_replicas = false;
-    /// A witness has shown that the cluster lacks more than its last writes, as after a restore from older files.
+    /// The cluster may lack rows from before the shadowing: it has lost a witness, or restarted before it synced them.
     bool is_of_old_rows = false;
 
     bool leaves_shadow_whole() const { return cause >= Cause::primary_lost; }

@@ -6,7 +6,6 @@
 
 #include "base/inject.h"
 #include "control/model/shadow_state.h"
-#include "sync/evidence/recent_writes.h"
 #include "sync/jobs/cleanup.h"
 #include "sync/jobs/copy.h"
 #include "sync/jobs/verify.h"
@@ -134,25 +133,11 @@ WallMicros begin_guesses(const Migration& migration, const sync::Evidence& evide
     return unknown_timestamp(migration, is_first ? sync::TimestampFloors::kMostSkew : 0);
 }
 
-/// Whether the shadow is known to have synced the rows from before the shadowing by that time. A verify and a planned
-/// switch show that it was running.
-bool has_synced_originals(const Migration& migration, WallMicros by) {
-    const auto synced_at = migration.shadow_since.value_or(0) + Micros(Seconds(sync::RecentWrites::kWindow)).count();
-    const auto is_between = [&](WallMicros time) { return synced_at <= time && time < by; };
-    const auto& record = migration.sync;
-    return (record.full_verify && is_between(record.full_verify->finished_at)) ||
-           (migration.last_switch && !record.failed_over_at && is_between(migration.last_switch->at));
-}
-
-/// Whether the shadow may have lost the originals of copied rows. Their absence then shows no expiry. Whole tables can
-/// stand for its last writes, which include the originals only at the start of the shadowing.
+/// Whether the shadow may have lost the originals of copied rows. Their absence then shows no expiry.
 bool may_have_lost_originals(const Migration& migration) {
-    const auto is_whole = [](const auto& table) { return table.second == sync::TokenSet(sync::TokenRange()); };
-    return !INJECT("control.expire_lost_rows") && std::ranges::any_of(migration.sync.doubts, [&](const Doubt& one) {
-        if (one.cause != Doubt::Cause::shadow_lost || one.is_sample) return false;
-        if (one.is_of_old_rows) return true;
-        return (one.rows.is_all() || std::ranges::any_of(one.rows.tables(), is_whole)) &&
-               (!has_synced_originals(migration, one.since) || INJECT("control.copy_expired_rows_back"));
+    return !INJECT("control.expire_lost_rows") && std::ranges::any_of(migration.sync.doubts, [](const Doubt& one) {
+        return one.cause == Doubt::Cause::shadow_lost && !one.is_sample &&
+               (one.is_of_old_rows || INJECT("control.copy_expired_rows_back"));
     });
 }
 

@@ -368,6 +368,16 @@ TEST(ShadowState, ALostWitnessPutsEveryRowInDoubt) {
     }
 }
 
+TEST(ShadowState, OnlyAnEarlyRestartMayCostTheRowsFromBeforeTheShadowing) {
+    const auto doubts_old_rows = [](const State& state) {
+        return std::ranges::any_of(state.migration.sync.doubts, &Doubt::is_of_old_rows);
+    };
+    constexpr WallMicros kMinute = Micros(Seconds(60)).count();
+    EXPECT_TRUE(doubts_old_rows(after_letters({"source_lost_a"}, proven(), kMinute)));
+    EXPECT_FALSE(doubts_old_rows(after_letters({"verify", "clean", "source_lost_a"}, proven(), kMinute)));
+    EXPECT_FALSE(doubts_old_rows(after_letters({"journal_lost"}, proven(), 50)));
+}
+
 TEST(ShadowState, StatusEstimatesTheVerifyOfADoubt) {
     auto migration = proven().migration;
     migration.sync.full_verify = {0, Micros(Seconds(1000)).count(), 1'000'000, {{kTables[0], 100'000}}};
