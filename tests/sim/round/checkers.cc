@@ -45,13 +45,18 @@ const Partition* partition_of(Tables& tables, const Change& change) {
     return nullptr;
 }
 
+/// Whether a cleanup has covered some rows of the partition's migration.
+bool has_cleaned_owner(const World& world, const Partition& partition) {
+    const auto* const owner = world.owner_of(partition);
+    return owner && std::ranges::any_of(world.application.cleaned,
+                                        [&](const Partition* cleaned) { return world.owner_of(*cleaned) == owner; });
+}
+
 /// Penumbra refuses old timestamps in all rows of a migration if a cleanup has covered some of them.
 bool is_refused_after_cleanup(const World& world, const Violation& violation, const Partition& partition) {
     const auto says = [&](std::string_view phrase) { return violation.text.find(phrase) != std::string::npos; };
-    const auto* const owner = world.owner_of(partition);
-    return owner && says("USING TIMESTAMP") && says("a cleanup deleted rows of this migration") &&
-           std::ranges::any_of(world.application.cleaned,
-                               [&](const Partition* cleaned) { return world.owner_of(*cleaned) == owner; });
+    return says("USING TIMESTAMP") && says("a cleanup deleted rows of this migration") &&
+           has_cleaned_owner(world, partition);
 }
 
 /// The remaining TTL and the timestamp of the column `n`, by row.
@@ -269,7 +274,11 @@ void Checkers::check_times(const Partition& partition) {
         // A failover dates an overwrite of lists one microsecond later, to remove the elements of a first attempt.
         const int promotion =
             columns == Columns::collections && world_.features.has(Feature::automatic_failover) ? 1 : 0;
-        if (has_same_life && (has_own_timestamps || std::abs(timestamp - times.second) <= promotion)) continue;
+        // A copy dates a cleaned tenant's older cells after the cleanup, also in a table that was created since.
+        const bool is_raised =
+            times.second < std::min(timestamp, world_.cleaned_until) && has_cleaned_owner(world_, partition);
+        if (has_same_life && (has_own_timestamps || is_raised || std::abs(timestamp - times.second) <= promotion))
+            continue;
         const auto text = fmt::format("row {} has TTL {} and timestamp {} on the source, but {} and {} on the target",
                                       row, times.first, times.second, ttl, timestamp);
         world_.history.violate({"false_in_step", text, partition.name()});

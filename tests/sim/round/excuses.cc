@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "sim/os/simulation.h"
+
 namespace penumbra::sim::rounds {
 
 using routing::Side;
@@ -21,6 +23,29 @@ void Excuses::grant() {
     }
     for (auto* partition : application.with_future_tombstones) world_.excuse(*partition, "future_tombstone");
     for (const auto& migration : world_.view.migrations) grant_named_ttls(migration);
+    for (auto* partition : application.tables.partitions()) grant_unsynced_lock(*partition);
+}
+
+/// No read tells an expired key-only row from one that the source has lost. A repair copies it back if the source may
+/// not have synced it, and Penumbra has lost its list of the last writes.
+void Excuses::grant_unsynced_lock(Partition& partition) {
+    constexpr Seconds kSyncedAfter{30};
+    if (!world_.features.has(Feature::ttl_locks) || partition.table().columns != Columns::none) return;
+    if (const auto* const owner = world_.owner_of(partition); !owner || owner->phase == routing::Phase::source_only) {
+        shadowed_at_.erase(&partition);
+        unsynced_.erase(&partition);
+        return;
+    }
+    const auto since = shadowed_at_.try_emplace(&partition, elapsed()).first->second;
+    const auto killed_at = world_.site(Side::source).killed_at();
+    if (killed_at >= since && killed_at < since + kSyncedAfter) unsynced_.insert(&partition);
+    const bool may_lack_list = world_.has_rebooted_proxy || world_.has_lost_disk || world_.features.has(Feature::fleet);
+    if (!may_lack_list || !unsynced_.contains(&partition) || !moved_.contains(&partition)) return;
+    const auto has_surplus = [&](Side side) {
+        return !world_.is_right_on(side, partition) &&
+               std::ranges::includes(world_.rows_on(side, partition), partition.certain_rows());
+    };
+    if (std::ranges::all_of(routing::kSides, has_surplus)) world_.excuse(partition, "lock_copied_back");
 }
 
 void Excuses::grant_named_ttls(const MigrationView& migration) {

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <map>
 #include <set>
 
 #include "sim/steps/world.h"
@@ -20,11 +21,14 @@ class Excuses {
   private:
     /// For the partitions with a TTL whose table a closed gate or the status names.
     void grant_named_ttls(const MigrationView& migration);
+    void grant_unsynced_lock(Partition& partition);
     bool is_settled(const Partition& partition);
     void review(Partition& partition);
 
     World& world_;
     std::set<const Partition*> moved_;  ///< the target has been their authority
+    std::map<const Partition*, Nanos> shadowed_at_;  ///< the first check of their present shadowing
+    std::set<const Partition*> unsynced_;            ///< the source was killed soon after that
 };
 
 }  // namespace penumbra::sim::rounds

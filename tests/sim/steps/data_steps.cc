@@ -61,7 +61,10 @@ void bypass(World& world, Dice& dice) {
     world.write_directly(side, partition, mutation);
     if (side != migration->primary()) world.strays.push_back({&partition, mutation, std::to_string(row), elapsed()});
     const auto earlier_job = JobView::last_id(world.deployment).value_or(0);
-    const auto verified = world.command({"verify", migration->name});
+    Words verify{"verify", migration->name};
+    // A resumed verify does not read the ranges again that it has found equal.
+    if (migration->has_unfinished_verify) verify.emplace_back("--restart");
+    const auto verified = world.command(verify);
     world.refresh();
     bool is_seen = false;
     for (auto id = JobView::last_id(world.deployment).value_or(0); id > earlier_job && !is_seen; --id) {

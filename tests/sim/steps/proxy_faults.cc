@@ -54,6 +54,7 @@ void lose_power(World& world, Dice& dice, Proxy& proxy) {
     world.explain_differences();
     proxy.is_wanted = false;
     proxy.host.power_loss();
+    world.has_rebooted_proxy = true;
 }
 
 void lose_disk(World& world, Dice& dice, Proxy& proxy) {

@@ -289,6 +289,7 @@ CommandResult World::command(const Words& words, Nanos patience) {
         for (const auto* partition : partitions_of(words.at(1))) ever_differed.insert(partition);
     }
     auto result = deployment.run(words, patience);
+    if (words[0] == "cleanup") cleaned_until = Clock::system().wall_micros();
     if (!is_dry_run) allow_scans();
     const auto* const verdict = result.succeeded() ? "accepted" : result.status ? "refused" : "interrupted";
     const auto said = result.errors.empty() ? result.output : result.errors;

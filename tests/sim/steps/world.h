@@ -122,6 +122,7 @@ class World {
     bool is_restoring = false;         ///< `undo restore` runs, which may change an authority
     bool has_default_ttls = false;     ///< a table has or had one
     bool has_drifted_node = false;
+    bool has_rebooted_proxy = false;
     std::optional<EtcdStore> etcd_snapshot;
     std::array<Snapshot, 2> older_files;  ///< by Side; taken since the last change of the schema
     std::vector<StrayRow> strays;
@@ -130,6 +131,7 @@ class World {
     std::set<const Partition*> ever_differed;          ///< so a repair or a new copy may have other timestamps
     std::set<const Partition*> ever_excused;
     Nanos scans_allowed_at{};
+    std::int64_t cleaned_until = 0;  ///< the wall clock after the last `cleanup`, in microseconds
     Habits habits;
     std::array<Words, 2> role_statements;  ///< by Side; a rebuilt cluster needs them again
     std::vector<std::function<void()>> remedies;

@@ -4,6 +4,8 @@
 
 #include <fmt/format.h>
 
+#include "sim/os/simulation.h"
+
 namespace penumbra::sim::rounds {
 
 namespace {
@@ -106,6 +108,7 @@ void Site::freeze_all() {
 }
 
 void Site::kill_all() {
+    killed_at_ = elapsed();
     for (std::size_t node = 0; node < nodes_.size(); ++node) kill(node);
 }
 

@@ -40,6 +40,8 @@ class Site {
     void freeze(std::size_t node);
     void freeze_all();
     void kill_all();
+    /// The time of the last kill_all(), or zero.
+    Nanos killed_at() const { return killed_at_; }
     /// Kills the nodes. start() no longer starts them.
     void abandon();
 
@@ -54,6 +56,7 @@ class Site {
     std::vector<std::optional<Process>> nodes_;
     std::set<std::size_t> frozen_;
     bool is_abandoned_ = false;
+    Nanos killed_at_{};
 };
 
 }  // namespace penumbra::sim::rounds

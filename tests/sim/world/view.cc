@@ -44,6 +44,7 @@ MigrationView migration_of(const boost::json::value& json) {
     migration.has_job = cli::text(json, "job/state") == "running";
     migration.is_job_paused = cli::truth(json, "job/paused");
     migration.is_copied = cli::text(json, "copy/state") == "done" && cli::text(json, "copy/outdated") == "-";
+    migration.has_unfinished_verify = cli::text(json, "verify/state") == "failed";
     return migration;
 }
 

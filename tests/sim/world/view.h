@@ -53,6 +53,7 @@ struct MigrationView {
     bool has_job = false;
     bool is_job_paused = false;
     bool is_copied = false;
+    bool has_unfinished_verify = false;
 
     routing::Side primary() const { return routing::primary_of(phase); }
     bool is_shadowed() const { return routing::is_shadowed(phase); }
