@@ -149,6 +149,7 @@ void PendingEntries::append(PendingForm form, const WriteOutcome& outcome) {
     } else {
         progress_.state = Owing::durable;  // It has no rows to resync.
     }
+    recycle(shard_.scratch());  // The journal has its own copy, and no budget counts this one.
 }
 
 sync::Effect PendingEntries::effect(const WriteOutcome& outcome) const {

@@ -46,6 +46,15 @@ TEST_F(EntriesOfAWrite, AreGoneOnceAcknowledged) {
     world.loop.until([this] { return world.journal->owed_entries() == 0; });
 }
 
+TEST_F(EntriesOfAWrite, LeaveNoLargeBufferInTheShard) {
+    constexpr std::size_t kLarge = 10'000'000;
+    receive(kAcmeWrite);
+    shard->scratch().reserve(kLarge);  // as the payload of a large write does
+    append(PendingForm::statement, LegOutcome::ok);
+    EXPECT_EQ(entries->state(), Owing::durable);
+    EXPECT_LT(shard->scratch().capacity(), kLarge);
+}
+
 TEST_F(EntriesOfAWrite, AreRangesInAFullJournal) {
     world.set_journal_quota(0);
     receive(kAcmeWrite);
