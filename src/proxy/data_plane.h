@@ -48,7 +48,7 @@ class DataPlane : public sync::LiveTraffic {
     using sync::LiveTraffic::hold;
     using sync::LiveTraffic::release;
     /// From success until release(), new requests of the scope wait. The writes in flight have ended, except for slow
-    /// ones: see WritePatience. Reads in flight go on. On failure nothing is held.
+    /// ones: see WritePatience and CatchUpMode. Reads in flight go on. On failure nothing is held.
     virtual Task<Status> hold(routing::ScopeId scope, Deadline by) = 0;
     virtual Task<void> release(routing::ScopeId scope) = 0;
     /// For a held scope whose primary is about to be `next`. On success each slow write has ended, or `next` has it.

@@ -148,7 +148,12 @@ Task<void> SwitchDrain::end() {
 }
 
 Task<void> SwitchDrain::catch_up() {
-    if (!move_.must_drain()) co_return;
+    if (!move_.must_drain()) {
+        // Between shadow_async and shadow_sync both clusters keep their roles, so no write in flight matters.
+        mode_.passes_writes = !move_.begins_shadowing() && !INJECT("control.hold_awaits_unrelated_writes");
+        if (mode_.passes_writes) co_await surroundings_.data_plane.set_catch_up(scope_, mode_);
+        co_return;
+    }
     const auto& clock = Shard::here().clock();
     const auto may_go_on = [&](int round) {
         return round < kRoundsPerAttempt && !patience_.passed(clock.now()) && !stop_.requested();

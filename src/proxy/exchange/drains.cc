@@ -33,6 +33,7 @@ void Drains::for_each(ScopeId scope, const std::function<void(Exchange&)>& visit
 
 SteadyTime Drains::all_slow_at(ScopeId scope) const {
     SteadyTime last;
+    if (shard_.gate(scope).catch_up.passes_writes) return last;
     for_each(scope, [&](const Exchange& exchange) {
         const auto& request = exchange.request();
         if (!request.may_write()) return;

@@ -101,8 +101,8 @@ class BusyTenant {
 
     std::int64_t pending() { return scenario_.get("/v1/status").at("journal").at("owed").to_number<std::int64_t>(); }
     /// The first command must succeed.
-    void switch_quickly() {
-        succeed(world_, {"switch", "acme", "--to", "target_primary"});
+    void switch_quickly(const std::string& phase = "target_primary") {
+        succeed(world_, {"switch", "acme", "--to", phase});
         const auto& last = scenario_.get("/v1/migrations/acme").at("last_switch").as_object();
         EXPECT_LT(last.at("wait_ms").to_number<double>(), 100);
     }
@@ -188,6 +188,18 @@ TEST(NeverQuiet, SlowWritesSucceedAcrossASwitch) {
         tenant.keep_starting(kNote);
         tenant.switch_quickly();
         tenant.expect_equal_in_the_end("SELECT n, writetime(n) FROM shop.notes");
+        EXPECT_EQ(tenant.errors, 0);
+    });
+}
+
+TEST(NeverQuiet, AChangeBetweenShadowModesAwaitsNoWrite) {
+    play([](BusyTenant& tenant, World& /*world*/) {
+        // All updates take this long, so none counts as slow.
+        tenant.source().delay_responses_to_writes_with("n = n + 1", Millis(400));
+        tenant.keep_starting(kCount, Millis(10));
+        tenant.switch_quickly("shadow_async");
+        tenant.switch_quickly("shadow_sync");
+        tenant.expect_equal_in_the_end(kClicks);
         EXPECT_EQ(tenant.errors, 0);
     });
 }
