@@ -27,6 +27,13 @@ Status check_proof(const Migration& migration) {
 
 }  // namespace
 
+void FencedChange::step(std::string_view name) {
+    const auto now = Shard::here().clock().now();
+    const std::chrono::duration<double, std::milli> took = now - std::exchange(step_began_, now);
+    step_times_ += fmt::format("{}{}:{:.1f}", step_times_.empty() ? "" : ",", name, took.count());
+    options_.step(name);
+}
+
 Task<Status> FencedChange::change_alone(ScopeId scope, Move move, bool force, ChangeReport* report) {
     SwitchDrain drain(options_, surroundings_, stop_, scope, move, force);
     const auto is_overtaken = [&] {
@@ -67,6 +74,7 @@ Task<Status> FencedChange::await_earlier_requests(ScopeId scope, Move move) {
 }
 
 Task<Status> FencedChange::change_or_fail_over(ScopeId scope, Move move, bool force, ChangeReport* report) {
+    step_times_.clear();
     const bool may_fail_over = force && move.changes_primary();
     if (!may_fail_over || surroundings_.cluster(routing::primary_of(move.from)).is_up()) {
         // --force passes the gate `indexes_built`, and an unfinished view would miss rows.
@@ -143,7 +151,7 @@ Task<Status> FencedChange::carry_out(ScopeId scope, Move move, bool force, Switc
     const auto done = co_await inside_fence(scope, move, change, report);
     co_await surroundings_.data_plane.release(scope);
     CO_TRY(done);
-    options_.step("released");
+    step("released");
     const auto hold_report = co_await surroundings_.data_plane.last_hold(scope);
     if (is_stored_later(move)) {
         AWAIT_OK(move_on(scope, move, std::nullopt));
@@ -172,17 +180,19 @@ Task<bool> FencedChange::is_target_untouched(ScopeId scope) {
 
 /// On failure nothing is held.
 Task<Status> FencedChange::hold_and_drain(ScopeId scope, Move move, bool force, SwitchDrain* drain) {
+    step_began_ = Shard::here().clock().now();
     const auto by = Deadline::in(Shard::here().clock(), options_.hold_timeout);
     auto done = co_await surroundings_.data_plane.hold(scope, by);
     if (!done) co_return fail(std::move(done).error().in("requests in flight did not finish in time; nothing changed"));
-    options_.step("held");
+    step("held");
     if (!move.must_drain()) co_return ok();
     done = co_await drain->finish(by);
     if (done && move.changes_primary() && !force) done = check_proof(*book_.find(scope));
     if (done) {
-        options_.step("drained");
+        step("drained");
     } else {
         co_await surroundings_.data_plane.release(scope);
+        step("gave_up");
     }
     co_return done;
 }
@@ -190,19 +200,19 @@ Task<Status> FencedChange::hold_and_drain(ScopeId scope, Move move, bool force, 
 Task<Status> FencedChange::inside_fence(ScopeId scope, Move move, event::PhaseChanged change, ChangeReport* report) {
     if (surroundings_.others) {
         AWAIT_OK(surroundings_.others->decide(scope));
-        options_.step("decided");
+        step("decided");
     }
     if (is_stored_later(move)) {
         book_.note(scope, change);
         co_await routes_.publish(scope);
-        options_.step("served");
+        step("served");
         co_return ok();
     }
     AWAIT_OK(move_on(scope, move, change));
     report->epoch = book_.epoch;
     if (move.ends_shadowing()) {
         surroundings_.owed.forget(scope);
-        options_.step("forgotten");
+        step("forgotten");
     }
     co_return ok();
 }
@@ -214,7 +224,7 @@ bool FencedChange::is_stored_later(Move move) const {
 }
 
 Task<Status> FencedChange::move_on(ScopeId scope, Move move, std::optional<event::PhaseChanged> change) {
-    options_.step("deciding");
+    step("deciding");
     auto storing = change ? book_.apply(scope, *change) : book_.store(scope);
     auto stored = co_await std::move(storing);
     if (!stored && surroundings_.others) {
@@ -235,11 +245,11 @@ Task<Status> FencedChange::move_on(ScopeId scope, Move move, std::optional<event
         }
         co_return fail(std::move(stored).error().in("the change cannot be stored; nothing changed"));
     }
-    options_.step("persisted");
+    step("persisted");
     if (move.begins_shadowing() || move.ends_shadowing())
         book_.set_cleaned(scope, cleanups_.cleaned_of(*book_.find(scope)));
     co_await routes_.publish(scope);
-    options_.step("published");
+    step("published");
     co_return ok();
 }
 

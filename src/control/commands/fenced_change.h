@@ -35,7 +35,12 @@ class FencedChange {
     /// Serves a migration whose phase came from a backup.
     Task<Status> confirm(routing::ScopeId scope);
 
+    /// The milliseconds of each step in the holds of the last change, as in "held:1.2,drained:0.4".
+    const std::string& step_times() const { return step_times_; }
+
   private:
+    /// Ends a step of a hold.
+    void step(std::string_view name);
     Task<Status> change_alone(routing::ScopeId scope, Move move, bool force, ChangeReport* report);
     Task<Status> carry_out(routing::ScopeId scope, Move move, bool force, SwitchDrain* drain, ChangeReport* report);
     Task<bool> is_target_untouched(routing::ScopeId scope);
@@ -55,6 +60,8 @@ class FencedChange {
     Failover& failover_;
     const CleanupLog& cleanups_;
     StopSignal& stop_;  ///< of the process
+    SteadyTime step_began_;
+    std::string step_times_;
     Log log_{"control"};
 };
 

@@ -244,14 +244,15 @@ Task<ChangeReport> PhaseChanger::try_change(ChangeOrder order, Lacks* lacks) {
         log_.info("phase changed",
                   {kv("migration", migration.name), kv("from", report.from), kv("to", report.to),
                    kv("epoch", report.epoch), kv("wait_us", std::chrono::duration_cast<Micros>(report.wait).count()),
-                   kv("held_requests", report.held_requests), kv("forced", order.force)});
+                   kv("held_requests", report.held_requests), kv("forced", order.force),
+                   kv("steps_ms", fence_.step_times())});
     } else {
         changes_failed_.add();
         report.refusal = done.error();
         entry.outcome = "failed";
         entry.error = done.error().what;
         log_.warn("phase not changed", {kv("migration", migration.name), kv("from", report.from), kv("to", report.to),
-                                        kv("error", done.error())});
+                                        kv("error", done.error()), kv("steps_ms", fence_.step_times())});
     }
     auto ended = co_await book_.on_store(&StateStore::end_audit, entry);
     if (!ended)

@@ -339,6 +339,7 @@ Task<Result<std::size_t>> Failover::move(Scopes scopes, Side to, std::optional<A
             co_await book_.changed().wait_until(Deadline::never(), has_ended);
             continue;
         }
+        const auto paused_at = Shard::here().clock().now();
         AWAIT_VALUE(const bool is_decided, decide(&record, may_move));
         if (!is_decided) {
             scopes.insert(scopes.end(), record.scopes.begin(), record.scopes.end());
@@ -347,7 +348,8 @@ Task<Result<std::size_t>> Failover::move(Scopes scopes, Side to, std::optional<A
         const auto moved = apply(record);
         count += moved.size();
         co_await routes_.publish();
-        log_.warn("failover", {kv("to", to), kv("migrations", moved.size()), kv("epoch", record.epoch)});
+        log_.warn("failover", {kv("to", to), kv("migrations", moved.size()), kv("epoch", record.epoch),
+                               kv("paused_us", (Shard::here().clock().now() - paused_at) / Micros(1))});
         for (const auto id : moved) gate_.spawn(promote(id, to));
         auto stored = co_await store(moved, audit);
         if (!stored)

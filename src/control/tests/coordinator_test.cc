@@ -161,6 +161,17 @@ TEST(Coordinator, InAFleetNoClientWaitsForWhatIsStored) {
     }(world));
 }
 
+TEST(Coordinator, TheLogHasTheTimeOfEachStepOfAHold) {
+    ::testing::internal::CaptureStderr();
+    with_two_tenants([](World& w) -> Task<void> {
+        auto ready = co_await w.take_to("acme", Phase::shadow_sync);
+        EXPECT_TRUE(ready);
+    });
+    EXPECT_THAT(::testing::internal::GetCapturedStderr(),
+                ::testing::ContainsRegex("to=shadow_sync [^\n]* steps_ms=held:[0-9.]+,deciding:[0-9.]+,"
+                                         "persisted:[0-9.]+,published:[0-9.]+,released:[0-9.]+\n"));
+}
+
 TEST(Coordinator, AClosedGateChangesNothing) {
     with_two_tenants([](World& w) -> Task<void> {
         auto ready = co_await w.take_to("acme", Phase::shadow_async);
