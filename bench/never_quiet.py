@@ -19,6 +19,7 @@ from pathlib import Path
 
 from checked_rows import KEYSPACE
 from checked_traffic import WRITE_WEIGHTS, Traffic
+from machine_watch import MachineWatch, direct_read, synced_write
 from pair_stand import Figures, new_parser, positive, run, show
 from proxy_watch import ProxyWatch
 from relayed_stand import MOST_REPLICAS, RelayedStand, relayed_stand
@@ -51,12 +52,22 @@ def machine_ticks() -> tuple[int, int]:
     return sum(ticks) - ticks[3] - ticks[4], sum(ticks)
 
 
+def machine_watch(stand: RelayedStand) -> MachineWatch:
+    nodes = {side: [node["pid"] for node in cluster.status()["nodes"]] for side, cluster in stand.clusters.items()}
+    reads = {side: direct_read(cluster.contact_point) for side, cluster in stand.clusters.items()}
+    return MachineWatch(
+        lambda: nodes | {"penumbra": [stand.proxy.pid], "relay": [stand.relay.pid], "bench": [os.getpid()]},
+        reads | {"disk": synced_write(stand.proxy.home / "synced")},
+    )
+
+
 class Run:
     def __init__(self, options: argparse.Namespace, stand: RelayedStand) -> None:
         self._options, self._relay = options, stand.relay
         self._tenants = [f"tenant{number}" for number in range(options.tenants)]
         self._traffic = Traffic(stand.proxy.contact_point, self._tenants, options.rate, options.wide_rows)
         self._watch = ProxyWatch(stand.proxy)
+        self._machine = machine_watch(stand)
         self._move = TimedMove(stand, self._watch)
         self._stages: dict[str, Figures] = {}
 
@@ -69,7 +80,7 @@ class Run:
         assert is_filled, f"the tables cannot be filled: {errors}, {self._traffic.tally.error_samples}"
         self._move.create(self._tenants, KEYSPACE)
         self._relay.set(self._options.timeouts / 100, self._options.slow_reads)
-        with self._watch.running(), self._traffic.running(self._options.slow_reads):
+        with self._watch.running(), self._machine.running(), self._traffic.running(self._options.slow_reads):
             for name, percent, action in STAGES:
                 self._stages[name] = self._stage(0.6 * percent * self._options.minutes, action)
                 show(name, self._stages[name])
@@ -90,6 +101,7 @@ class Run:
             "machine_busy_percent": round(100 * (busy - busy_before) / (total - all_before)),
             "wrong_reads": counts["reads"]["wrong"],
             **asdict(self._watch.take()),
+            **self._machine.take(),
             **counts,
             "timeouts_injected": self._relay.take(),
         }
@@ -129,6 +141,7 @@ class Run:
             "wrong_samples": tally.wrong_samples,
             "commands": self._move.commands,
             "stages": stages,
+            "least_resident_mib": {name: stage["least_resident_mib"] for name, stage in stages.items()},
             "resident_mib": self._watch.memory,
         }
 

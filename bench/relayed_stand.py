@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import argparse
 import contextlib
+import os
 import tempfile
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
 
+from busy_profile import TRACE
 from ledger import create_schema
 from pair_stand import VERSIONS, cluster_name, connected, keep_log
 from support import CassandraCluster, Penumbra
@@ -43,11 +45,14 @@ def relayed_stand(options: argparse.Namespace, keyspace: str) -> Iterator[Relaye
             session.execute(f"ALTER TABLE {keyspace}.items ADD t text", timeout=120)
         return cluster
 
+    if options.logs:
+        options.logs.mkdir(parents=True, exist_ok=True)
+    trace = options.logs / TRACE if options.logs else Path(os.devnull)
     with ThreadPoolExecutor() as pool:
         clusters = dict(zip(VERSIONS, pool.map(start, VERSIONS), strict=True))
     source, target = (",".join(f"{host}:{PORT}" for host in hosts[side]) for side in VERSIONS)
     with (
-        timeout_relay(keyspace, hosts["source"] + hosts["target"]) as relay,
+        timeout_relay(keyspace, hosts["source"] + hosts["target"], trace) as relay,
         tempfile.TemporaryDirectory(prefix="penumbra-bench-") as home,
     ):
         proxy = Penumbra(Path(home), source, target, ("--tenant-column", "tenant"), f"{options.network}.9")

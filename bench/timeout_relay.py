@@ -3,6 +3,7 @@
 It has its own process, so that the benchmark's clients do not delay it. It must see frames, so it offers neither
 protocol v5 nor compression. It listens on another port of the node's address, and hides `system.peers_v2`.
 A client then reads `system.peers`, which has no ports, and reaches every node through the relay.
+It writes a line for each request to a trace, which busy_profile.py reads.
 """
 
 from __future__ import annotations
@@ -13,12 +14,15 @@ import functools
 import itertools
 import json
 import os
+import re
 import struct
 import subprocess
 import sys
+import time
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterator
-from typing import NamedTuple
+from pathlib import Path
+from typing import NamedTuple, TextIO
 
 from scylla_shim import wire
 
@@ -31,11 +35,12 @@ FATES = ("response_lost", "request_late", "request_lost")
 HEADER = struct.Struct(">BBhBi")
 WRITE_TIMEOUT, READ_TIMEOUT, LOCAL_QUORUM = 0x1100, 0x1200, 6
 WRITE_TYPES = {"write": "SIMPLE", "batch": "UNLOGGED_BATCH", "conditional": "CAS", "counter": "COUNTER"}
+OPCODES = {wire.STARTUP: "STARTUP", wire.OPTIONS: "OPTIONS", wire.PREPARE: "PREPARE", wire.BATCH: "BATCH"}
 
 
 class TimeoutRelay:
     def __init__(self, process: subprocess.Popen[str]) -> None:
-        self._process = process
+        self.pid, self._process = process.pid, process
 
     def set(self, share: float, slow_seconds: float) -> None:
         self._order(f"set {share} {slow_seconds}")
@@ -53,9 +58,9 @@ class TimeoutRelay:
 
 
 @contextlib.contextmanager
-def timeout_relay(keyspace: str, hosts: list[str]) -> Iterator[TimeoutRelay]:
+def timeout_relay(keyspace: str, hosts: list[str], trace: Path) -> Iterator[TimeoutRelay]:
     """Only statements on `keyspace` time out. Penumbra's own are among them."""
-    command = [sys.executable, __file__, keyspace, *hosts]
+    command = [sys.executable, __file__, keyspace, str(trace), *hosts]
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as process:
         relay = TimeoutRelay(process)
         relay.set(0, 0)
@@ -88,10 +93,25 @@ async def _read_frame(reader: asyncio.StreamReader) -> _Frame:
     return _Frame(version, flags, stream, opcode, await reader.readexactly(length))
 
 
+@functools.lru_cache(4096)
+def _label(opcode: int, text: bytes) -> str:
+    """One short line."""
+    return OPCODES.get(opcode) or repr(re.sub(rb"^SELECT .*? FROM", b"SELECT FROM", text)[:60])[2:-1]
+
+
+def _level(request: _Frame) -> int:
+    if request.opcode != wire.EXECUTE:
+        return -1
+    body = wire.In(request.body)
+    body.short_bytes()
+    return int(body.u16())
+
+
 class _Plan:
     """Decides which requests time out. Each kind is counted apart, so that a rare kind gets its share too."""
 
-    def __init__(self, keyspace: str) -> None:
+    def __init__(self, keyspace: str, trace: TextIO) -> None:
+        self.trace = trace
         self.share = self.slow_seconds = 0.0
         self.injected: Counter[str] = Counter()
         self.prepared: dict[bytes, bytes] = {}  # The text of each id.
@@ -128,6 +148,7 @@ class _Connection:
         self._plan, self._host, self._client, self._node = plan, host, client, node
         self._startup = b""
         self._on_response: dict[int, Callable[[_Frame], None]] = {}  # By stream.
+        self._sent: dict[int, tuple[float, int, int, str]] = {}  # By stream: the time, size, level and label.
         self.late: list[asyncio.Task[None]] = []
 
     def request(self, request: _Frame) -> None:
@@ -136,7 +157,9 @@ class _Connection:
         if b"system.peers_v2" in text:
             self._answer(request.error(wire.INVALID, "table peers_v2 does not exist"))
             return
+        self._sent[request.stream] = time.time(), len(request.body), _level(request), _label(request.opcode, text)
         if kind and (fate := self._plan.fate_of(kind)):
+            self._trace(request.stream, time.time() + TIMEOUT, 0, f"injected {fate}")
             self._time_out(request, kind, fate)
             return
         if request.opcode == wire.STARTUP:
@@ -148,10 +171,18 @@ class _Connection:
         self._node.write(request.encoded())
 
     def response(self, response: _Frame) -> None:
+        outcome = f"error 0x{response.body[2:4].hex()}" if response.opcode == wire.ERROR else "ok"
+        self._trace(response.stream, time.time(), len(response.body), outcome)
         if response.opcode == wire.SUPPORTED:
             offer = {"CQL_VERSION": ["3.4.6"], "PROTOCOL_VERSIONS": ["3/v3", "4/v4"], "COMPRESSION": []}
             response = response._replace(body=wire.string_multimap(offer))
         self._on_response.pop(response.stream, self._answer)(response)
+
+    def _trace(self, stream: int, ended: float, response_size: int, outcome: str) -> None:
+        if sent := self._sent.pop(stream, None):
+            began, size, level, label = sent
+            times, size = f"{began:.6f}\t{ended - began:.6f}", max(size, response_size)
+            self._plan.trace.write(f"{times}\t{self._host}\t{size}\t{level}\t{outcome}\t{label}\n")
 
     def _time_out(self, request: _Frame, kind: str, fate: str) -> None:
         error = request.timeout(kind)
@@ -207,13 +238,14 @@ async def _serve(plan: _Plan, host: str, requests: asyncio.StreamReader, client:
     await asyncio.gather(*connection.late)
 
 
-async def _obey(keyspace: str, *hosts: str) -> None:
-    plan = _Plan(keyspace)
+async def _obey(keyspace: str, trace: str, *hosts: str) -> None:
+    plan = _Plan(keyspace, Path(trace).open("w"))  # noqa: SIM115 (it ends with the process)
     for host in hosts:
         await asyncio.start_server(functools.partial(_serve, plan, host), host, PORT, limit=1 << 20)
     while order := (await asyncio.to_thread(sys.stdin.readline)).split():
         if order[0] == "set":
             plan.share, plan.slow_seconds = map(float, order[1:])
+        plan.trace.flush()
         print(json.dumps(plan.injected), flush=True)
         plan.injected.clear()
     os._exit(0)  # The connections end with the process.
