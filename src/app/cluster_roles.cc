@@ -7,6 +7,7 @@
 
 #include "app/remembered_nodes.h"
 #include "base/inject.h"
+#include "control/model/ownership.h"
 #include "storage/whole_file.h"
 
 namespace penumbra::app {
@@ -61,14 +62,40 @@ bool ClusterRoles::needs_stand_in(routing::Side side) const {
         !INJECT("app.log_in_without_quorum"))
         return true;
     // A cluster that returns gets its role back when it has the changes that it missed.
+    return (chosen_.stand_in && !cluster.is_connected()) || lacks_changes(side);
+}
+
+bool ClusterRoles::lacks_changes(routing::Side side) const {
     if ((with_.pending_schema.has_role_change(side) || with_.lacks_roles(side)) && !INJECT("app.trust_old_roles"))
         return true;
     using State = schema::OwedSchemaChange::State;
-    return (chosen_.stand_in && !cluster.is_connected()) ||
-           std::ranges::any_of(with_.pending_schema.list(side), [this](const auto& change) {
-               if (change.is_role_change()) return false;
-               return change.state == State::owed || (chosen_.stand_in && change.state == State::asked);
-           });
+    return std::ranges::any_of(with_.pending_schema.list(side), [this](const auto& change) {
+        if (change.is_role_change()) return false;
+        return change.state == State::owed || (chosen_.stand_in && change.state == State::asked);
+    });
+}
+
+bool ClusterRoles::has_taken_over(routing::Side side) const {
+    const auto router = with_.router();
+    bool has_rest = false;
+    bool has_begun = chosen_.stand_in.has_value();
+    for (std::size_t at = 0; router && at < router->migrations().size(); ++at) {
+        const auto& migration = router->migrations()[at];
+        const auto& scope = router->scopes()->outline(at);
+        if (routing::primary_of(migration.route.phase) != side) return false;
+        has_rest |= scope.all_tenants() && scope.deny.empty() && scope.covers_table({}, {});
+        has_begun |= migration.has_failed_over;
+    }
+    const auto checks_passwords = [](const auto* cluster) { return cluster->authenticator().has_value(); };
+    if (!has_rest || !has_begun || with_.has_login_map || !std::ranges::all_of(with_.clusters, checks_passwords))
+        return false;
+    const auto& record = records_[static_cast<std::size_t>(side)];
+    const auto own = with_.clusters[static_cast<std::size_t>(side)]->schema();
+    if (!own || record.is_rebuilt || record.is_retired || lacks_changes(side)) return false;
+    // A table that the stand-in lacks would take the default route, which leads to the shadow.
+    const auto shadow = with_.clusters[static_cast<std::size_t>(routing::other(side))]->schema();
+    return control::user_tables({own, shadow}) == control::user_tables({own, nullptr}) &&
+           !INJECT("app.log_in_on_shadow");
 }
 
 routing::Availability ClusterRoles::choose(const routing::PhaseSet& migration_phases) {
@@ -93,8 +120,11 @@ routing::Availability ClusterRoles::decide(const routing::PhaseSet& migration_ph
     }
     const auto& candidate = *with_.clusters[static_cast<std::size_t>(other)];
     const auto is_its_primary = [other](routing::Phase phase) { return routing::primary_of(phase) == other; };
-    if (next.retired == usual || (needs_stand_in(usual) && candidate.schema() && !candidate.is_down() &&
-                                  std::ranges::any_of(migration_phases, is_its_primary)))
+    const bool is_needed = needs_stand_in(usual) && candidate.schema() && !candidate.is_down() &&
+                           std::ranges::any_of(migration_phases, is_its_primary);
+    // These phases may be newer than the router.
+    if (next.retired == usual || is_needed ||
+        (std::ranges::all_of(migration_phases, is_its_primary) && has_taken_over(other)))
         next.stand_in = other;
     if (next.stand_in != chosen_.stand_in)
         log_.info("logins, system tables and schema changes go to another cluster",

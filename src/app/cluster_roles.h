@@ -26,6 +26,7 @@ class ClusterRoles {
         const schema::OwedSchema& pending_schema;
         std::filesystem::path directory;
         routing::Phase default_phase;
+        bool has_login_map;
         std::function<control::ClusterRecords()> records;
         /// Whether the leader of the fleet has a role change pending for a cluster. False where the workflow runs.
         std::function<bool(routing::Side)> lacks_roles;
@@ -53,6 +54,10 @@ class ClusterRoles {
     void remember_handshake(routing::Side side);
     void remember_nodes(routing::Side side);
     bool needs_stand_in(routing::Side side) const;
+    bool lacks_changes(routing::Side side) const;
+    /// Whether a failover or an outage has left this cluster as the primary of everything, and it can check every
+    /// login. Its roles may then have changed without the other cluster, which would accept the old passwords.
+    bool has_taken_over(routing::Side side) const;
 
     const Dependencies with_;
     control::ClusterRecords records_;

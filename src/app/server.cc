@@ -498,6 +498,7 @@ void Server::make_roles() {
                                    .pending_schema = *context_->owed_schema,
                                    .directory = directory_,
                                    .default_phase = default_phase_,
+                                   .has_login_map = !settings_.login_map().empty(),
                                    .records =
                                        [this] {
                                            if (auto* own = workflow(); own && own->is_running())
@@ -708,9 +709,11 @@ constexpr Nanos kEnding = 5s;
 
 /// A disk that hangs holds the threads that write to it, and they would hold the process.
 [[noreturn]] void end_at_once() {
-    std::fprintf(stderr,
-                 "penumbra: shutdown timed out, and the disk of --state may hang; exiting now. Every acknowledged "
-                 "write is on disk\n");
+    Log("penumbra")
+        .error(
+            "shutdown timed out, so the next start reports a crash; check the disk of --state. Every acknowledged "
+            "write is on disk",
+            {kv("exit_status", 1)});
     _exit(1);
 }
 

@@ -171,8 +171,7 @@ std::optional<RightsCheck::Findings> RightsCheck::compare(Side next_primary, std
             text.replace(at + 2, size, probe->for_operator(text.substr(at + 2, size)));
         }
     }
-    // The cluster that checks the logins accepts its own passwords in every phase.
-    if (has_tables && !change.is_login_cluster) add_old_passwords(next_primary, findings.gained);
+    if (has_tables) add_old_passwords(next_primary, findings.gained);
     if (findings.advice.empty() && !(current->is_complete && next->is_complete)) {
         findings.advice =
             "new rights are checked only for users that have connected, because Penumbra's user cannot list the "

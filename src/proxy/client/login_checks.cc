@@ -17,7 +17,8 @@ std::string stand_in_refusal(const ShardServices& shard, const ClientIdentity& c
     const auto authority = routing::primary_of(shard.router()->default_phase());
     if (shard.default_primary() == authority || shard.router()->is_retired(authority) || !client.has_login()) return {};
     return fmt::format(
-        "this statement requires a permission on the {} cluster, which is down. Run it directly on the {} cluster",
+        "this statement requires a permission on the {} cluster, which is down or has handed the logins over. Run it "
+        "directly on the {} cluster",
         routing::to_string(authority), routing::to_string(shard.default_primary()));
 }
 

@@ -288,6 +288,17 @@ TEST(Rights, AUserThatHasNotConnectedAgainKeepsItsFinding) {
     });
 }
 
+TEST(Rights, AReverseBringsNoPasswordBackThatOnlyTheTargetHasChanged) {
+    play_with_roles({}, Phase::target_primary, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        EXPECT_EQ(outcome_for(world, kReader, scenario.partition("acme").select()), "ok");
+        world.site(Side::target).execute("ALTER ROLE " + kReader + " WITH PASSWORD = 'rotated'");
+        std::this_thread::sleep_for(Seconds(25));
+        EXPECT_THAT(world.command({"reverse", "acme", "-o", "json"}).output,
+                    HasSubstr("the source has another password of " + kReader));
+    });
+}
+
 TEST(Rights, APasswordThatOnlyTheSourceHasChangedIsNamedAlsoAfterARestart) {
     play_with_roles({}, Phase::shadow_sync, [](Scenario& scenario) {
         auto& world = scenario.world();
