@@ -11,7 +11,19 @@ namespace penumbra::admin {
 
 namespace {
 
-Result<control::RoleCopy::Request> parse_role_request(const http::Request& request, routing::Side usual) {
+/// Whether the cluster is the primary of everything, and not by an ordinary move.
+bool has_taken_over(const control::Coordinator& coordinator, routing::Side side) {
+    const auto migrations = coordinator.list();
+    const auto is_there = [side](const auto& one) { return routing::primary_of(one.phase) == side; };
+    const auto is_move = [](const auto& one) {
+        return one.purpose == control::Purpose::move && !one.sync.failed_over_at;
+    };
+    return coordinator.catch_all() != nullptr && std::ranges::all_of(migrations, is_there) &&
+           !std::ranges::all_of(migrations, is_move);
+}
+
+Result<control::RoleCopy::Request> parse_role_request(const http::Request& request,
+                                                      const control::Coordinator& coordinator) {
     control::RoleCopy::Request parsed;
     std::optional<std::string> to;
     if (request.method == "GET") {
@@ -27,7 +39,9 @@ Result<control::RoleCopy::Request> parse_role_request(const http::Request& reque
         TRY(body.finish());
     }
     if (to && to != "source" && to != "target") return fail(Errc::invalid_argument, "`to` must be source or target");
+    const auto usual = routing::other(routing::primary_of(coordinator.options().default_phase));
     parsed.to = !to ? usual : to == "source" ? routing::Side::source : routing::Side::target;
+    parsed.needs_side = !to && has_taken_over(coordinator, usual);
     return parsed;
 }
 
@@ -48,8 +62,7 @@ boost::json::object roles_json(const control::RoleCopy::Request& request, const 
 
 Task<Result<http::Response>> handle_roles(control::Coordinator* coordinator, const control::RoleCopy* roles,
                                           http::Request request) {
-    CO_TRY(const auto asked,
-           parse_role_request(request, routing::other(routing::primary_of(coordinator->options().default_phase))));
+    CO_TRY(const auto asked, parse_role_request(request, *coordinator));
     auto done = co_await roles->run(asked);
     if (!asked.dry_run) {
         control::AuditEntry entry;

@@ -33,6 +33,8 @@ class RoleCopy {
         routing::Side to = routing::Side::target;
         bool dry_run = true;
         bool overwrites_passwords = false;
+        /// The operator has named no side, and `to` has taken everything over. The request is refused.
+        bool needs_side = false;
     };
 
     /// Both by Side. `names`: what the login map calls users on that cluster.
