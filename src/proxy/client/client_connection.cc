@@ -82,8 +82,10 @@ void ClientConnection::on_drained() {
 
 void ClientConnection::exchange_ended() {
     --in_flight_;
-    if (is_outdated_ && in_flight_ == 0) [[unlikely]]
-        return stream_->close_after_flush();
+    if (is_outdated_ && in_flight_ == 0) [[unlikely]] {
+        if (is_told_) return stream_->close_after_flush();
+        shard_.tasks().spawn(close_when_idle(this));
+    }
     if (is_open() && stream_->paused()) read_on_if_ready();
 }
 
@@ -300,7 +302,11 @@ bool ClientConnection::handle(const cql::FrameView& frame) {
         case cql::Opcode::execute:
         case cql::Opcode::prepare:
         case cql::Opcode::batch:
-            if (!host_.begin_request(*this, frame)) refuse_overload(stream, frame.whole.size());
+            if (is_outdated_) [[unlikely]] {
+                review_login(stream);
+            } else if (!host_.begin_request(*this, frame)) {
+                refuse_overload(stream, frame.whole.size());
+            }
             return is_open();
         default:
             reply_error(stream, cql::ErrorCode::protocol_error,

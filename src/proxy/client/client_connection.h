@@ -102,8 +102,9 @@ class ClientConnection final : Stream::Handler, cql::WireReader::Admission, Inta
     /// have to log in.
     void follow_logins();
     /// A cluster or the leader has refused this client's login for a new connection. If a new client would be refused
-    /// too, the connection closes, so that the driver logs in with its present password. Otherwise `stream` gets the
-    /// refusal.
+    /// too, the connection ends, so that the driver logs in with its present password. Otherwise `stream` gets the
+    /// refusal. A close would fail a request that is on its way. So further requests get IS_BOOTSTRAPPING, and the
+    /// connection closes only after such a response, or after kIdleAfter without a request.
     void review_login(std::optional<std::int16_t> stream = std::nullopt, std::string refusal = {});
 
     void exchange_began() { ++in_flight_; }
@@ -115,6 +116,7 @@ class ClientConnection final : Stream::Handler, cql::WireReader::Admission, Inta
   private:
     /// An answer that is no longer than an error would be.
     static constexpr std::size_t kSmallAnswer = 512;
+    static constexpr Nanos kIdleAfter = Millis(300);
 
     friend void intrusive_ptr_add_ref(ClientConnection* client) { ++client->references_; }
     friend void intrusive_ptr_release(ClientConnection* client);
@@ -146,6 +148,7 @@ class ClientConnection final : Stream::Handler, cql::WireReader::Admission, Inta
     /// Ends a login that is valid on the cluster. Returns false if the proxy has refused it.
     static Task<bool> admit_login(Ptr self, std::int16_t stream, cluster::LoginPtr login);
     static Task<void> end_outdated_login(Ptr self, std::optional<std::int16_t> stream, std::string refusal);
+    static Task<void> close_when_idle(Ptr self);
     void send_error(std::int16_t stream, cql::ErrorCode code, std::string_view message, cql::ErrorDetail detail);
     void hold_back_if_busy();
 
@@ -176,6 +179,7 @@ class ClientConnection final : Stream::Handler, cql::WireReader::Admission, Inta
     bool has_turn_ = false;
     bool is_leaving_ = false;   ///< see take_no_more()
     bool is_outdated_ = false;  ///< see review_login()
+    bool is_told_ = false;      ///< a request has been refused for that
     MemoryHold arriving_;       ///< for a long request that is not all there
     MemoryHold kept_;           ///< of pieces of a short one that the reader holds
     cql::WireReader reader_;

@@ -117,9 +117,9 @@ Task<void> ClientConnection::end_outdated_login(Ptr self, std::optional<std::int
         self->is_outdated_ |= is_refused;
         if (is_refused) self->shard_.context().usage->remove_login(self->identity_.id(), self->identity_.user());
     }
-    if (self->is_outdated_ && self->is_open()) self->take_no_more();
     // A driver sends the request to another proxy after this error.
     if (stream && self->is_outdated_) {
+        self->is_told_ = true;
         self->send_error(*stream, cql::ErrorCode::is_bootstrapping,
                          "the login of this connection is no longer valid, so it closes; the request was not executed",
                          {});
@@ -127,6 +127,11 @@ Task<void> ClientConnection::end_outdated_login(Ptr self, std::optional<std::int
         self->send_error(*stream, cql::ErrorCode::bad_credentials, refusal, {});
     }
     self->exchange_ended();
+}
+
+Task<void> ClientConnection::close_when_idle(Ptr self) {
+    co_await sleep(kIdleAfter);
+    self->stream_->close_after_flush();
 }
 
 Task<bool> ClientConnection::admit_login(Ptr self, std::int16_t stream, cluster::LoginPtr login) {

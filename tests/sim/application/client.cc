@@ -81,7 +81,7 @@ Result<ResultSet> Client::attempt(const Request& request) {
     }
     if (result || !has_code(result.error(), cql::ErrorCode::is_bootstrapping)) return result;
     use((current_ + 1) % contact_points_.size());
-    if (!login_ || login_->password == password_) return result;
+    if (!has_old_password()) return result;
     // A proxy ends a connection whose password has changed, and the driver logs in again.
     disconnect();
     return attempt(request);
@@ -127,7 +127,8 @@ Result<const Client::Prepared*> Client::prepare(const std::string& text) {
     const auto answer = exchange(frame);
     if (!answer) return fail(Errc::unavailable, "PREPARE: " + answer.error().what);
     const auto result = cql::decode_prepared(answer.value());
-    if (!result && is_refusal(result.error())) return fail(result.error());
+    const bool is_ended = !result && has_old_password() && has_code(result.error(), cql::ErrorCode::is_bootstrapping);
+    if (!result && (is_ended || is_refusal(result.error()))) return fail(result.error());
     if (!result) return fail(Errc::unavailable, "PREPARE: " + result.error().what);
     auto& prepared = prepared_[text];
     prepared.id.assign(result.value().id.begin(), result.value().id.end());

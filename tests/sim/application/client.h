@@ -50,6 +50,7 @@ class Client {
 
     /// The next request goes to this contact point, or to the next one that accepts a connection.
     void use(std::size_t contact_point);
+    void disconnect();
 
     /// Errc::server has the CQL error code as its detail. After Errc::unavailable the request was not sent.
     Result<ResultSet> execute(const Request& request);
@@ -63,7 +64,7 @@ class Client {
     Result<ResultSet> attempt(const Request& request);
     Status connect();
     Status connect_to(const Endpoint& endpoint);
-    void disconnect();
+    bool has_old_password() const { return login_ && login_->password != password_; }
     Result<const Prepared*> prepare(const std::string& text);
     /// Prepares the request if it asks for that. `values` receives the bound values.
     Result<const Prepared*> bind(const Request& request, std::vector<Bytes>& values);
