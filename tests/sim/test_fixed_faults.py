@@ -6,6 +6,16 @@ from runner.rounds import PROGRAM, play, script_flags
 
 # The seed, the features and the steps.
 ROUNDS = {
+    "a_request_outlasts_the_end_of_a_connection_with_an_old_password": (
+        14000779,
+        "concurrent_clients logins small_capacities tuning",
+        "standby_begins:522087 password_rotates:916204",
+    ),
+    "the_operator_reconnects_the_clients_that_a_gate_names": (
+        14003909,
+        "logins steady_appends",
+        "wait:372580 password_rotates:447509 create:317680",
+    ),
     "a_failover_applies_no_unconfirmed_write_to_a_table_that_was_created_again": (
         9600104,
         "fleet replicas distance key_only_tables cursors client_timestamps concurrent_clients spare_nodes "

@@ -155,6 +155,7 @@ Task<GateResult> UserGate::judge(std::vector<proxy::Usage::User> users, Deadline
         const auto found = co_await window.run(std::move(tries));
         for (const auto& some : found) problems.insert(problems.end(), some.begin(), some.end());
     }
+    const bool are_roles_ready = problems.empty();
     for (const auto* user : to_try) {
         if (change == Change::failover || !outdated_.contains(user->id)) continue;
         problems.push_back(fmt::format(
@@ -177,7 +178,10 @@ Task<GateResult> UserGate::judge(std::vector<proxy::Usage::User> users, Deadline
     if (std::ranges::any_of(problems, [](const auto& one) { return one.find(kCannotLogIn) != std::string::npos; }))
         remedy += fmt::format(", but no passwords: `penumbra roles copy --to {} --overwrite-passwords` copies those",
                               cluster);
-    co_return gate_with(MoveGate::users_ready, std::move(problems), remedy, std::move(detail));
+    if (are_roles_ready) remedy = "Restart them with the new password. The gate opens within a minute";
+    auto gate = gate_with(MoveGate::users_ready, std::move(problems), remedy, std::move(detail));
+    if (are_roles_ready && !gate.passed) gate.remedy = Remedy::in_detail;
+    co_return gate;
 }
 
 }  // namespace penumbra::control

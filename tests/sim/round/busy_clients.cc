@@ -1,5 +1,7 @@
 #include "sim/round/busy_clients.h"
 
+#include <utility>
+
 #include <fmt/format.h>
 
 #include "sim/os/simulation.h"
@@ -49,8 +51,9 @@ void BusyClients::start(const std::string& figure, const std::string& statement,
     for (const auto& tenant : tables.tenants()) {
         threads_.emplace_back([=, this, key = tables.literal_of(tenant)] {
             Client client(world_.deployment.contact_points(), world_.application.login_of(kWriter));
-            for (int sent = 0; !is_stopped_; ++sent) {
+            for (int sent = 0, restarts = 0; !is_stopped_; ++sent) {
                 std::this_thread::sleep_for(period - (elapsed() + period - delay) % period);
+                if (std::exchange(restarts, world_.client_restarts) != world_.client_restarts) client.disconnect();
                 const auto result = client.execute({fmt::format(fmt::runtime(statement), sent % 40), {key}});
                 world_.history.count(figure);
                 if (!result) std::this_thread::sleep_for(Millis(500));

@@ -122,6 +122,7 @@ void finish_move(World& world, Checkers& checkers, const std::string& name) {
         if (repeats > 0) std::this_thread::sleep_for(Seconds(1 << (repeats - 1)));
         if (!migration.next_command.empty()) last_answer = follow_advice(world, migration);
         if (last_answer.find(" stays in ") != std::string::npos) last_refusal = last_answer;
+        if (last_answer.find("Restart them with the new password") != std::string::npos) ++world.client_restarts;
         checkers.check();
     }
 }

@@ -87,6 +87,7 @@ TEST(Rotation, AnOldConnectionDelaysASwitchAndNoFailover) {
         }
         const auto refused = world.command({"switch", "acme", "--to", "target_primary"});
         EXPECT_THAT(refused.output + refused.errors, testing::HasSubstr("so they must reconnect"));
+        EXPECT_THAT(refused.output + refused.errors, testing::Not(testing::HasSubstr("roles copy")));
 
         scenario.set_links(Side::source, network::cut);
         std::this_thread::sleep_for(Seconds(4));
@@ -186,6 +187,79 @@ TEST(Rotation, TheOtherPrimaryChecksLoginsWhileTheSourceHasNoQuorum) {
         world.site(Side::source).start();
         std::this_thread::sleep_for(Seconds(40));
         EXPECT_GT(logins_on(Side::source), 0U);
+    });
+}
+
+enum class Takeover : std::uint8_t { failover, planned };
+
+/// The target becomes the primary of everything. It gets the statement directly while the source is down.
+void change_target_alone(Scenario& scenario, Takeover takeover, const std::string& statement) {
+    auto& world = scenario.world();
+    succeed(world, {"roles", "copy"});
+    succeed(world, {"run", "--all", "--create", "--purpose", "standby"});
+    if (takeover == Takeover::planned) succeed(world, {"run", "everyone", "--until", "target_primary"});
+    scenario.set_links(Side::source, network::cut);
+    std::this_thread::sleep_for(Seconds(10));
+    if (takeover == Takeover::failover) succeed(world, {"failover", "--all", "--to", "target"});
+    world.site(Side::target).execute(statement);
+    scenario.set_links(Side::source, network::open);
+    std::this_thread::sleep_for(Seconds(45));
+}
+
+TEST(Rotation, AReturningSourceThatIsThePrimaryOfNothingChecksNoLogin) {
+    for (const auto takeover : {Takeover::failover, Takeover::planned}) {
+        const auto features = takeover == Takeover::planned ? Words{"logins", "fleet"} : Words{"logins"};
+        Scenario::play(features, [takeover](Scenario& scenario) {
+            auto& world = scenario.world();
+            change_target_alone(scenario, takeover, "ALTER ROLE reader WITH PASSWORD = 'second'");
+            if (takeover == Takeover::failover) restart_with(scenario, {});
+            const auto proxies = scenario.deployment().proxies().size();
+            for (std::size_t proxy = 0; proxy < proxies; ++proxy)
+                EXPECT_THAT(outcome_for(world, kReader, "USE shop", proxy), testing::HasSubstr("bad_credentials"));
+            world.application.logins.at(kReader).password = "second";
+            for (std::size_t proxy = 0; proxy < proxies; ++proxy) {
+                EXPECT_EQ(outcome_for(world, kReader, "USE shop", proxy), "ok");
+                EXPECT_EQ(outcome_for(world, kReader, scenario.partition("acme").select(), proxy), "ok");
+            }
+
+            EXPECT_EQ(outcome_for(world, kAdmin, "ALTER ROLE reader WITH PASSWORD = 'second'"), "ok");
+            scenario.change_primary("everyone");
+            std::this_thread::sleep_for(Seconds(5));
+            world.site(Side::source).execute("ALTER ROLE reader WITH PASSWORD = 'third'");
+            world.application.logins.at(kReader).password = "third";
+            EXPECT_EQ(outcome_for(world, kReader, "USE shop"), "ok") << "the source checks the logins again";
+        });
+    }
+}
+
+TEST(Rotation, APlainCopyOfRolesBringsNoUserBackToTheSurvivor) {
+    Scenario::play({"logins"}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        change_target_alone(scenario, Takeover::failover, "DROP ROLE reader");
+        for (const auto* verb : {"diff", "copy"}) {
+            const auto refused = world.command({"roles", verb});
+            EXPECT_EQ(refused.status, 1);
+            EXPECT_THAT(refused.errors, testing::HasSubstr("`--to source`"));
+        }
+        EXPECT_FALSE(world.site(Side::target).cluster().accepts_login(kReader, kFirstPassword));
+        succeed(world, {"roles", "copy", "--to", "target"});
+        EXPECT_TRUE(world.site(Side::target).cluster().accepts_login(kReader, kFirstPassword));
+    });
+}
+
+TEST(Rotation, StatusNamesAClusterThatRefusesOnlyPenumbrasLogin) {
+    Scenario::play({"logins"}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        succeed(world, {"roles", "copy"});
+        scenario.begin("acme", Phase::target_primary);
+        // The gates log in to the source as the reader, so its node stays up.
+        const auto readers = connect_readers(scenario);
+        std::this_thread::sleep_for(Seconds(25));
+        world.site(Side::source).execute("ALTER ROLE " + kOwnUser + " WITH PASSWORD = 'second'");
+        scenario.set_links(Side::source, network::reset);
+        std::this_thread::sleep_for(Seconds(10));
+        EXPECT_THAT(world.command({"status"}).output,
+                    testing::ContainsRegex("source control connection is down: .*password are incorrect"));
     });
 }
 

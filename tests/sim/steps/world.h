@@ -136,6 +136,7 @@ class World {
     std::array<Words, 2> role_statements;  ///< by Side; a rebuilt cluster needs them again
     std::vector<std::function<void()>> remedies;
     std::set<std::string> users_with_remedies;  ///< the remedies may change their rights
+    int client_restarts = 0;                    ///< how often the operator has restarted the busy clients
     Decoy first_decoy;
 
   private:
