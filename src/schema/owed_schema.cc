@@ -83,8 +83,13 @@ std::string role_problem(const OwedSchemaChange& change) {
     const auto text = shortened(without_password(StoredRoleChange::decode(change.statement).text));
     if (change.state != State::refused)
         return fmt::format("the {} has not applied `{}` yet: Penumbra applies it as soon as possible", to, text);
-    return fmt::format("the {} refused `{}` ({}): fix the cause there, or repeat it through the proxy as a superuser",
-                       to, text, change.error);
+    // The first cluster has the change, so it would refuse a plain CREATE, DROP or GRANT of a role.
+    const auto statement = RoleStatement::parse(StoredRoleChange::decode(change.statement).text);
+    std::string remedy = "repeat it through the proxy as a superuser";
+    if (statement.verb == RoleStatement::Verb::create) remedy += ", with IF NOT EXISTS";
+    if (statement.verb == RoleStatement::Verb::drop) remedy += ", with IF EXISTS";
+    if (!statement.affects_logins()) remedy = "settle that change first, and run this one there if it still fails";
+    return fmt::format("the {} lacks `{}` ({}): {}", to, text, change.error, remedy);
 }
 
 }  // namespace

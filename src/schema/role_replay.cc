@@ -85,7 +85,9 @@ Task<Result<std::string>> sender_refusal(cluster::Session* session, const Stored
         // An earlier attempt may have changed the sender's own password. Another attempt then changes nothing.
         const bool is_repeat = statement->role == sender && statement->hash == hash && !statement->sets_rights;
         if (hash.empty() || (fingerprint_of(hash) != stored->fingerprint && !is_repeat))
-            co_return fmt::format("nothing shows that {} has the same password there", sender);
+            co_return fmt::format(
+                "Penumbra no longer has the login of the sender, and nothing shows that {} has the same password there",
+                sender);
     }
     AWAIT_VALUE(const bool may, may_run(session, sender, statement, by));
     co_return may ? std::string() : sender + " may not run it there";

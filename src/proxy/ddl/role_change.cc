@@ -29,6 +29,7 @@ struct Unmirrored {
     std::string why;
     bool is_harmless = false;  ///< no user gains or loses access there because of it
     bool is_pending = false;
+    bool has_role = false;  ///< that the statement creates, perhaps with another password
 };
 
 /// The statement for the other cluster. Empty if it only sets what the login map fixes there.
@@ -118,7 +119,8 @@ Task<std::optional<Unmirrored>> mirror_role_change(ShardServices* shard, ClientP
         const auto reply = co_await ask_primary(client, other, no_keyspace, std::move(frame), by);
         outcome = schema::RoleOutcome::of(statement, reply);
     }
-    if (outcome.kind == Kind::applied) co_return std::nullopt;
+    const bool exists = outcome.kind == Kind::exists;
+    if (outcome.kind == Kind::applied || (exists && statement.verb == RoleVerb::grant)) co_return std::nullopt;
     const bool is_pending = outcome.kind == Kind::not_taken;
     if (is_pending && !INJECT("proxy.forget_role_change")) {
         schema::OwedSchemaChange change;
@@ -126,7 +128,7 @@ Task<std::optional<Unmirrored>> mirror_role_change(ShardServices* shard, ClientP
         change.sent = std::make_shared<const schema::SentRoleChange>(schema::SentRoleChange{std::move(text), login});
         co_await leave_role_pending(shard, client, std::move(change), std::move(sender_hash), outcome.why);
     }
-    co_return Unmirrored{std::move(outcome.why), false, is_pending};
+    co_return Unmirrored{std::move(outcome.why), false, is_pending, exists};
 }
 
 template <class Predicate>
@@ -162,10 +164,10 @@ void respond_unmirrored(const ShardServices& shard, ClientConnection& client, st
                                     fmt::format("the {} cluster applied this change, and it is pending for the {}: {}",
                                                 first, routing::to_string(other), failure.why));
     }
-    const auto message = fmt::format(
-        "the {} cluster applied this change, but the {} cluster may not have: {}. Run the statement on that cluster "
-        "too",
-        first, routing::to_string(other), failure.why);
+    const auto message = fmt::format("the {} cluster applied this change, but the {} cluster may not have: {}. {}",
+                                     first, routing::to_string(other), failure.why,
+                                     failure.has_role ? "Run ALTER ROLE with the same options on that cluster"
+                                                      : "Run the statement on that cluster too");
     if (!failure.is_harmless && matters_to_tenants(*shard.router(), other, statement))
         return client.reply_error(stream, cql::ErrorCode::invalid, message);
     respond_with_warning(client, stream, message);

@@ -174,6 +174,37 @@ TEST(PendingRoles, ARefusedLoginIsNotOverruledByARestart) {
     });
 }
 
+TEST(PendingRoles, TheAdviceFitsEachChangeThatFailed) {
+    Scenario::play({"logins"}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        begin_without(scenario, Side::target);
+        succeed(world, {"migration", "edit", "acme", "--purpose", "standby"});
+        const std::string role = " billing WITH LOGIN = true AND PASSWORD = 'secret'";
+        send_as(scenario, kAdmin, {"CREATE ROLE" + role, "GRANT app TO billing"});
+        // The password stays, and its hash changes.
+        world.site(Side::target).execute(fmt::format("ALTER ROLE {} WITH PASSWORD = '{}'", kAdmin, kFirstPassword));
+        crash_and_restart(scenario);
+        regain(scenario, Side::target);
+        EXPECT_THAT(world.command({"status"}).output,
+                    testing::AllOf(HasSubstr("as a superuser, with IF NOT EXISTS"),
+                                   HasSubstr("settle that change first"), Not(HasSubstr("the target refused"))));
+        send_as(scenario, kAdmin, {"CREATE ROLE IF NOT EXISTS" + role});
+        Scenario::await("it is in step", Seconds(90), [&] { return scenario.migration("acme").sync == "in_step"; });
+        EXPECT_TRUE(world.site(Side::target).cluster().accepts_login("billing", "secret"));
+    });
+}
+
+TEST(PendingRoles, AGrantThatTheSecondClusterHasAlreadyIsNoError) {
+    Scenario::play({"logins"}, [](Scenario& scenario) {
+        succeed(scenario.world(), {"roles", "copy"});
+        scenario.begin("acme", Phase::target_primary);
+        scenario.world().site(Side::target).execute("GRANT app TO reader");
+        send_as(scenario, kAdmin, {"GRANT app TO reader"});
+        scenario.world().site(Side::target).execute("CREATE ROLE billing");
+        EXPECT_THAT(outcome_for(scenario.world(), kAdmin, "CREATE ROLE billing"), HasSubstr("Run ALTER ROLE"));
+    });
+}
+
 TEST(PendingRoles, AStatementOutlastsAStalledOrDyingNode) {
     // All nodes stall and one dies. In one of the runs, that is the statement's coordinator.
     for (std::size_t dying = 0; dying < 3; ++dying) {
