@@ -9,10 +9,11 @@ namespace penumbra {
 
 ENUM_NAMES(Capacity, statement_shapes, unchecked_statements, incidents, users, user_permissions, reported_uses,
            stored_usage_bytes, observations_per_kind, sampled_write_keys, guardrail_demands, sampled_rejections,
-           pending_window, follow_ups, remembered_resyncs, pending_entries, row_marker_expiries, key_only_rows,
-           cell_removals, undo_bytes, undo_expiries, journal_bytes, journal_queue, senders, coverage_records,
-           list_writes, listed_partitions, recorded_strays, recent_writes, stored_doubt_ranges, pools, narrow_pools,
-           queued_requests, client_requests, prepared_statements, cached_texts, background_statements);
+           observed_pairs, shown_statements, reported_writes, dropped_users, pending_window, follow_ups,
+           remembered_resyncs, pending_entries, row_marker_expiries, key_only_rows, cell_removals, undo_bytes,
+           undo_expiries, journal_bytes, journal_queue, senders, coverage_records, list_writes, listed_partitions,
+           recorded_strays, recent_writes, stored_doubt_ranges, doubt_ranges, timestamp_slots, emptied_tables, pools,
+           narrow_pools, queued_requests, client_requests, prepared_statements, cached_texts, background_statements);
 
 namespace {
 

@@ -26,8 +26,11 @@ struct Capacities {
     std::size_t incidents = 4096;
     /// Pairs of a user and a password, about 0.5 KiB each. Past it all tables get a gap.
     std::size_t users = 32'768;
-    /// Combinations of user, table and permission, about 200 bytes each. Past it the table gets a gap.
-    std::size_t user_permissions = 131'072;
+    /// Combinations of user, table and permission, about 200 bytes each and 50 in the state. Past it the table gets a
+    /// gap. It holds 5,000 users that read and write 25 tables each, or 64 users of 2,000 tables.
+    std::size_t user_permissions = 262'144;
+    /// Combinations of user, table and guardrail. Past it the table gets a gap.
+    std::size_t guardrail_demands = 262'144;
     /// Pairs of shape and user that a shard reports only once in 20 s, about 16 bytes each. It reports each use of the
     /// others, which costs a lock.
     std::size_t reported_uses = 200'000;
@@ -35,11 +38,20 @@ struct Capacities {
     /// after a restart.
     std::size_t stored_usage_bytes = 384 << 10;
     /// Observations of one kind that name a statement or a migration, about 200 bytes and the statement each. Past it
-    /// they name only the table. At least 1.
+    /// they name only the table. At least 1. 5,000 migrations of 2,000 shared tables would need 1 GB of state for a
+    /// kind, so further pairs cost one entry for each table and one for each migration: see Capacity::observed_pairs.
     std::size_t observations_per_kind = 8192;
     /// Combinations of statement shape, migration and primary that the write sampler of a shard tracks, about 64 bytes
     /// each. At least 1.
     std::size_t sampled_write_keys = 131'072;
+    /// Rejected writes of a migration that is still sampled. Each question of the sampler reads them.
+    std::size_t sampled_rejections = 256;
+    /// Statement shapes that a shard of a follower knows the leader to have seen. Past it the shard forgets them all.
+    std::size_t shown_statements = 32'768;
+    /// Open writes in one report of a follower. Past it the leader waits for the younger ones whatever their rows.
+    std::size_t reported_writes = 8192;
+    /// Dropped users that wait until each shard has closed their connections.
+    std::size_t dropped_users = 16'384;
 
     /// Pending entries of a cluster that the replay has in memory. Younger ones are only on disk. At least 1.
     std::size_t pending_window = 16'384;
@@ -66,6 +78,17 @@ struct Capacities {
     std::size_t senders = 100'000;
     /// Coverage records of a cluster. Past it one record replaces those that are older than the pending writes.
     std::size_t coverage_records = 65'536;
+    /// Pending writes of a partition that a resync reads for the timestamps of list elements. At least 1.
+    std::size_t list_writes = 4096;
+    /// Stray timestamps of each cluster that a switch adds to the state. The older ones count for all partitions.
+    std::size_t recorded_strays = 256;
+    /// Token ranges of a doubt in memory, 16 bytes each. A minute of 50,000 writes a second fits.
+    std::size_t doubt_ranges = std::size_t{4} << 20U;
+    /// Token ranges of a doubt in the state, about 80 bytes each. Each table needs one, or all rows are in doubt.
+    std::size_t stored_doubt_ranges = 4096;
+    /// The same for a migration of named tenants, of which thousands share the tables. Each of 5,000 gets 300 writes in
+    /// the 30 s that a power loss can harm.
+    std::size_t stored_tenant_doubt_ranges = 512;
 
     /// Pools past `max-pools`, of each shard and cluster. Each has one connection, so together they cost about as much
     /// as 256 pools on 30 nodes.
@@ -99,6 +122,10 @@ enum class Capacity : std::uint8_t {
     sampled_write_keys,
     guardrail_demands,
     sampled_rejections,
+    observed_pairs,  ///< the part of Capacities::observations_per_kind that names a table and a migration
+    shown_statements,
+    reported_writes,
+    dropped_users,
 
     pending_window,
     follow_ups,
@@ -118,6 +145,9 @@ enum class Capacity : std::uint8_t {
     recorded_strays,
     recent_writes,
     stored_doubt_ranges,
+    doubt_ranges,
+    timestamp_slots,
+    emptied_tables,
 
     pools,
     narrow_pools,

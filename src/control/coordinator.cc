@@ -10,7 +10,6 @@
 #include "control/model/overlaps.h"
 #include "control/model/refusals.h"
 #include "control/state_metrics.h"
-#include "sync/sample/rejected_rows.h"
 
 namespace penumbra::control {
 
@@ -195,7 +194,7 @@ void Coordinator::follow_proof(routing::ScopeId scope) {
 
 bool Coordinator::may_sample(routing::ScopeId id, const sync::ReplayScope& scope) const {
     // The sampler leaves out the partitions of a few rejected writes, which may wait for an operator for days.
-    const auto most_rejected = INJECT("control.no_sample_after_rejection") ? 0 : sync::kMaxRejectedInSample;
+    const auto most_rejected = INJECT("control.no_sample_after_rejection") ? 0 : capacities().sampled_rejections;
     if (surroundings_.owed.of(routing::other(scope.primary), id).set_aside > most_rejected) {
         count_exceeded(Capacity::sampled_rejections);
         return false;
@@ -363,6 +362,7 @@ Task<void> Coordinator::watch_clusters(Coordinator* self) {
         bool has_changed = co_await self->restore_check_.poll();
         const bool has_new_table = co_await self->contests_.poll();
         has_changed |= has_new_table;
+        has_changed |= self->state_watch_.end_failovers();
         for (const auto side : routing::kSides) {
             const bool builds_changed = co_await self->closer_.see_builds(side, {}, self->options_.probe_timeout / 4);
             has_changed |= builds_changed;

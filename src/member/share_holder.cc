@@ -4,6 +4,8 @@
 #include <tuple>
 #include <utility>
 
+#include "base/capacities.h"
+
 namespace penumbra::member {
 
 using routing::ScopeId;
@@ -12,12 +14,13 @@ namespace {
 
 /// A stalled cluster keeps many writes open, and the leader waits for the oldest anyway.
 void keep_oldest_writes(ShareReport& report) {
-    constexpr std::size_t kMostOpen = 8192;
+    const auto most = capacities().reported_writes;
     auto& open = report.use.open;
     std::ranges::sort(open, {}, &proxy::SharedWrite::began);
-    if (open.size() <= kMostOpen) return;
-    report.omitted_since = open[kMostOpen].began;
-    open.resize(kMostOpen);
+    if (open.size() <= most) return;
+    count_exceeded(Capacity::reported_writes);
+    report.omitted_since = open[most].began;
+    open.resize(most);
 }
 
 /// The follow-ups go to the leader oldest first, so later ones do not keep an earlier write open.

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "base/capacities.h"
+
 namespace penumbra::schema {
 
 void EmptiedTables::note(std::string keyspace, std::string table, std::int64_t at) {
@@ -9,6 +11,7 @@ void EmptiedTables::note(std::string keyspace, std::string table, std::int64_t a
     latest = std::max(latest, at);
     const Name all;
     if (latest_.size() - latest_.count(all) <= kKept) return;
+    count_exceeded(Capacity::emptied_tables);
     const auto time_of = [](const auto& one) { return one.second; };
     const auto oldest = std::ranges::min_element(latest_.upper_bound(all), latest_.end(), {}, time_of);
     const auto forgotten = oldest->second;

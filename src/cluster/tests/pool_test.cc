@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include "base/tests/excess.h"
+#include "cluster/pool_session.h"
 #include "cluster/tests/support/loop.h"
 #include "cluster/tests/support/lying_server.h"
 #include "cluster/tests/support/probe.h"
@@ -318,6 +320,7 @@ TEST_F(PoolTest, ALoginRefusedLaterFailsItsRequestsWithTheServersAnswer) {
 }
 
 TEST_F(PoolTest, GroupsAreBoundedAndTheOneIdleLongestGoesFirst) {
+    const Excess excess;
     options.max_groups = options.max_narrow_groups = 1;
     start({nodes[0]->endpoint()});
     const auto in = [](const char* keyspace) {
@@ -341,6 +344,8 @@ TEST_F(PoolTest, GroupsAreBoundedAndTheOneIdleLongestGoesFirst) {
     ASSERT_FALSE(refused);
     EXPECT_EQ(refused.error().code, Errc::overloaded);
     EXPECT_NE(refused.error().what.find("--max-pools"), std::string::npos);
+    EXPECT_GT(excess.of(Capacity::pools), 0U);
+    EXPECT_GT(excess.of(Capacity::narrow_pools), 0U);
 }
 
 TEST_F(PoolTest, LoginsPastTheLimitKeepOneConnectionEach) {
@@ -567,6 +572,7 @@ TEST_F(PoolTest, SeveralConnectionsPerNodeComeBackAfterAnOutage) {
 }
 
 TEST_F(PoolTest, FullConnectionsMakeRequestsWaitAndTooManyAreShed) {
+    const Excess excess;
     options.max_in_flight = 2;
     options.max_waiting = 1;
     start({nodes[0]->endpoint()});
@@ -594,6 +600,17 @@ TEST_F(PoolTest, FullConnectionsMakeRequestsWaitAndTooManyAreShed) {
         nodes[0]->acknowledge(nodes[0]->asked[2]);
     });
     loop.until([&] { return one.answers + two.answers + waits.answers == 3; });
+    EXPECT_GT(excess.of(Capacity::queued_requests), 0U);
+}
+
+TEST(SessionStatements, OnePastTheCapacityReplacesAnother) {
+    const Excess excess;
+    set_capacities({.background_statements = 1});
+    SessionStatements statements;
+    set_capacities({});
+    for (const auto* key : {"a", "b"}) statements.put(key, std::make_shared<SessionStatement>());
+    EXPECT_EQ(statements.find("a"), nullptr);
+    EXPECT_EQ(excess.of(Capacity::background_statements), 1U);
 }
 
 TEST_F(PoolTest, WhoGivesUpWaitingLeavesTheOthersTheirOrder) {

@@ -3,11 +3,11 @@
 #include <algorithm>
 #include <tuple>
 
+#include "base/capacities.h"
+
 namespace penumbra::control {
 
 void Doubts::add(Doubt doubt) {
-    // 64 MiB. A minute of 50,000 writes a second fits.
-    constexpr std::size_t kMaxRanges = std::size_t{4} << 20U;
     if (doubt.rows.empty()) return;
     const auto kind_of = [](const Doubt& one) {
         return std::tuple(one.cause, one.is_sample, one.precedes_verify, one.is_of_replicas, one.is_of_old_rows);
@@ -18,7 +18,11 @@ void Doubts::add(Doubt doubt) {
         return;
     }
     // A union copies every table, and a sample may report each of them for each migration.
-    if (!(doubt.rows - place->rows).empty()) place->rows = (place->rows | doubt.rows).widened(kMaxRanges);
+    if (!(doubt.rows - place->rows).empty()) {
+        const auto both = place->rows | doubt.rows;
+        place->rows = both.widened(capacities().doubt_ranges);
+        if (place->rows != both) count_exceeded(Capacity::doubt_ranges);
+    }
     if (doubt.since >= place->since) place->why = std::move(doubt.why);
     place->since = std::min(place->since, doubt.since);
 }

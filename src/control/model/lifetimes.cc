@@ -41,6 +41,15 @@ bool has_unknown_ttls(const cql::Table& table, const Guesses& guesses) {
            lacks_element_ttls(table, guesses, Observation::assumed_no_ttl_on(guesses.side));
 }
 
+/// Past the capacity, a guess in this table counts for the migration's other tables too. Each new copy repeats it.
+bool spreads_guess(const cql::Table& table, const Guesses& guesses) {
+    const auto& seen = *guesses.evidence.observations;
+    const auto kind = Observation::assumed_no_ttl_on(guesses.side);
+    return seen.contains(Observation::overflow_of(kind, guesses.migration.id)) &&
+           seen.contains({kind, table.keyspace, table.name}) &&
+           !guesses.evidence.ttl_rules->find(table.keyspace, table.name);
+}
+
 /// Whether a client that changes the table's elements has not yet passed the timestamp that a copy gave them.
 bool has_late_writer(const cql::Table& table, const Guesses& guesses, Nanos usage_window) {
     const auto& seen = *guesses.evidence.observations;
@@ -108,8 +117,12 @@ bool has_preloaded_markers(const cql::Table& table, const Guesses& guesses) {
 
 GateResult ttls_gate(const Tables& tables, const Guesses& guesses, Nanos usage_window) {
     std::vector<std::string> elements, preloaded, late;
+    const bool awaits_copy = std::ranges::any_of(tables, [&](const cql::Table* table) {
+        return has_unknown_ttls(*table, guesses) && guesses.evidence.ttl_rules->find(table->keyspace, table->name);
+    });
     for (const auto* table : tables) {
-        if (has_unknown_ttls(*table, guesses)) elements.push_back(name_of(*table));
+        if (has_unknown_ttls(*table, guesses) || (awaits_copy && spreads_guess(*table, guesses)))
+            elements.push_back(name_of(*table));
         if (has_preloaded_markers(*table, guesses)) preloaded.push_back(name_of(*table));
         if (has_late_writer(*table, guesses, usage_window) && !INJECT("control.ignore_late_writes"))
             late.push_back(name_of(*table));

@@ -86,6 +86,11 @@ std::optional<Nanos> awaits_unshadowed_write(const Migration& migration, const O
     return left > Nanos(0) ? std::min(std::optional(left), owed.unshadowed_for()) : std::nullopt;
 }
 
+bool has_journal_gaps(const OwedWrites& owed, routing::ScopeId scope, routing::Side shadow) {
+    return owed.of(shadow, scope).tagged(INJECT("control.take_risk_for_gap") ? sync::tag::kAtRisk : sync::tag::kRange) >
+           0;
+}
+
 void ask_journal(const OwedWrites& owed, routing::ScopeId scope, routing::Side shadow, sync::WorkOptions& options) {
     options.oldest_owed = [&owed, shadow, scope] { return owed.of(shadow, scope).oldest_waiting_at; };
     options.owes_resync = [&owed, shadow, scope](const sync::OwedResync& partition) {
@@ -187,7 +192,7 @@ MakeMover sync_movers(std::vector<MoverShard> shards, sync::LiveTraffic& traffic
                     return owed.owes_resync(shadow, scope, partition);
                 };
                 options.has_gaps = [&owed, shadow = routing::other(primary), scope = order.migration.id] {
-                    return owed.of(shadow, scope).tagged(sync::tag::kRange) > 0;
+                    return has_journal_gaps(owed, scope, shadow);
                 };
                 if (!is_resumed) pair.unknown_timestamp = begin_guesses(order.migration, options.evidence);
                 if (options.is_preloaded) scan.lessor = nullptr;  // A member would not know.

@@ -39,6 +39,7 @@ struct ClusterStatus {
     struct Down {
         std::string node;
         std::string why;
+        bool is_control_connection = false;  ///< `node` is no address then
     };
     std::vector<Down> down = {};
     std::vector<std::string> hosts = {};        ///< host ids of its nodes, sorted
@@ -289,6 +290,8 @@ struct MoverShard {
 MakeMover sync_movers(std::vector<MoverShard> shards, sync::LiveTraffic& traffic, sync::RangeLock& range_lock,
                       const OwedWrites& owed, sync::WorkOptions work, sync::ScanOptions scan);
 
+/// For sync::WorkOptions::has_gaps. Any other pending write reaches the shadow with its row marker.
+bool has_journal_gaps(const OwedWrites& owed, routing::ScopeId scope, routing::Side shadow);
 /// Lets a comparison tell a difference from a write that is pending for `shadow`.
 void ask_journal(const OwedWrites& owed, routing::ScopeId scope, routing::Side shadow, sync::WorkOptions& options);
 

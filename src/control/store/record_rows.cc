@@ -236,7 +236,7 @@ Rows rows_of(const Migration& migration) {
     set_note(rows, row_key(kRestNotes, id), migration.scope.is_rest ? "yes" : "");
     set_note(rows, row_key(kFollowsNotes, id), encode_ids(migration.follows));
     set_note(rows, row_key(kStandbyNotes, id), migration.purpose == Purpose::standby ? "yes" : "");
-    set_note(rows, row_key(kSyncNotes, id), encode_sync(migration.sync));
+    set_note(rows, row_key(kSyncNotes, id), encode_sync(migration));
     return rows;
 }
 

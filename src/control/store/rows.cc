@@ -46,16 +46,31 @@ void apply_changes(const RowChanges& changes, Rows& rows) {
     }
 }
 
+namespace {
+
+constexpr std::size_t kStepRows = 100;         // etcd takes 128 operations
+constexpr std::size_t kStepBytes = 512 << 10;  // and 1.5 MB
+
+/// The rollback has to fit too.
+std::size_t bytes_of_change(const RowChange& change) {
+    return change.key.size() +
+           std::max(change.after ? change.after->size() : 0, change.before ? change.before->size() : 0);
+}
+
+}  // namespace
+
+bool fills_step(const RowChanges& changes) {
+    std::size_t bytes = 0;
+    for (const auto& change : changes) bytes += bytes_of_change(change);
+    return changes.size() >= kStepRows || bytes >= kStepBytes;
+}
+
 std::vector<RowChanges> in_steps(RowChanges changes) {
-    constexpr std::size_t kMaxRows = 100;         // etcd takes 128 operations
-    constexpr std::size_t kMaxBytes = 512 << 10;  // and 1.5 MB
     std::vector<RowChanges> steps;
     std::size_t bytes = 0;
     for (auto& change : changes) {
-        // The rollback has to fit too.
-        const auto size = change.key.size() +
-                          std::max(change.after ? change.after->size() : 0, change.before ? change.before->size() : 0);
-        if (steps.empty() || steps.back().size() == kMaxRows || bytes + size > kMaxBytes) {
+        const auto size = bytes_of_change(change);
+        if (steps.empty() || steps.back().size() == kStepRows || bytes + size > kStepBytes) {
             steps.emplace_back();
             bytes = 0;
         }

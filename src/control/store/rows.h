@@ -55,6 +55,8 @@ RowChanges difference(const Rows& before, const Rows& after);
 void apply_changes(const RowChanges& changes, Rows& rows);
 /// Splits changes into groups that fit into one etcd transaction each.
 std::vector<RowChanges> in_steps(RowChanges changes);
+/// Whether further changes belong into the next transaction.
+bool fills_step(const RowChanges& changes);
 
 /// A note is a row with one text. An empty text is stored as no row.
 RowChange note_change(std::string_view key, std::string_view text);

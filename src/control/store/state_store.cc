@@ -343,11 +343,10 @@ Result<Epoch> StateStore::set_failover(FailoverRecord record) {
 }
 
 Status StateStore::put(const std::vector<Migration>& migrations) {
-    constexpr std::size_t kPerTransaction = 100;
     Batch batch;
     for (const auto& migration : migrations) {
         state_->put(batch, migration);
-        if (batch.changes.size() < kPerTransaction) continue;
+        if (!fills_step(batch.changes)) continue;
         TRY(state_->rows.commit(std::exchange(batch, {})));
     }
     return state_->commit(std::move(batch));

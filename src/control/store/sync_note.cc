@@ -23,10 +23,7 @@ sync::Extent::TableName table_name_in(const json::value& in) {
 }
 
 /// Null for all rows. Otherwise each table is [KEYSPACE, TABLE, START, END, START, END, ...].
-json::value encode_extent(const sync::Extent& exact) {
-    constexpr std::size_t kMaxRanges = 256;
-    const auto extent = exact.widened(kMaxRanges);
-    if (extent != exact) count_exceeded(Capacity::stored_doubt_ranges);
+json::value encode_extent(const sync::Extent& extent) {
     if (extent.is_all()) return nullptr;
     json::array tables;
     for (const auto& [name, tokens] : extent.tables()) {
@@ -35,6 +32,22 @@ json::value encode_extent(const sync::Extent& exact) {
         tables.push_back(std::move(table));
     }
     return tables;
+}
+
+/// A superset of the doubt's rows that fits into its share of the note.
+json::value encode_rows_in_doubt(const Doubt& doubt, const Migration& migration) {
+    constexpr std::size_t kNoteBytes = 512 << 10;  // A transaction of etcd has 1.5 MB.
+    const auto& doubts = migration.sync.doubts;
+    const auto share = kNoteBytes / static_cast<std::size_t>(doubts.end() - doubts.begin());
+    const auto& sizes = capacities();
+    auto ranges = migration.scope.all_tenants() ? sizes.stored_doubt_ranges : sizes.stored_tenant_doubt_ranges;
+    for (;; ranges /= 2) {
+        const auto extent = doubt.rows.widened(ranges);
+        auto encoded = encode_extent(extent);
+        if (json::serialize(encoded).size() > share) continue;
+        if (extent != doubt.rows) count_exceeded(Capacity::stored_doubt_ranges);
+        return encoded;
+    }
 }
 
 sync::Extent decode_extent(const json::value& in) {
@@ -48,12 +61,13 @@ sync::Extent decode_extent(const json::value& in) {
     return sync::Extent(std::move(tables));
 }
 
-json::object encode_proof(const SyncRecord& record) {
+json::object encode_proof(const Migration& migration) {
+    const auto& record = migration.sync;
     json::array doubts;
     for (const auto& doubt : record.doubts)
         doubts.push_back(json::object{{"cause", enum_name(doubt.cause)},
                                       {"why", doubt.why},
-                                      {"rows", encode_extent(doubt.rows)},
+                                      {"rows", encode_rows_in_doubt(doubt, migration)},
                                       {"since", doubt.since},
                                       {"sample", doubt.is_sample},
                                       {"precedes_verify", doubt.precedes_verify},
@@ -147,7 +161,8 @@ void decode_note(const json::value& in, Migration& migration) {
 
 }  // namespace
 
-std::string encode_sync(const SyncRecord& record) {
+std::string encode_sync(const Migration& migration) {
+    const auto& record = migration.sync;
     if (record == SyncRecord()) return {};
     const auto* doubt = record.doubts.open();
     const auto* differences = record.doubts.find({Cause::differs});
@@ -169,7 +184,7 @@ std::string encode_sync(const SyncRecord& record) {
                                         {"doubt_since", doubt ? doubt->since : 0},
                                         {"cause", older_name_of(record.doubts)},
                                         {"failed_over_at", record.failed_over_at.value_or(0)},
-                                        {"proof", encode_proof(record)}});
+                                        {"proof", encode_proof(migration)}});
 }
 
 Status decode_sync(std::string_view text, Migration& migration) {

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "base/tests/excess.h"
 #include "journal/format.h"
 #include "journal/tests/fixture.h"
 
@@ -433,6 +434,7 @@ TEST_F(JournalTest, PastTheQuotaAppendsFailAndGoOnWhenThereIsRoom) {
 }
 
 TEST_F(JournalTest, MemoryForASlowDiskIsBounded) {
+    const Excess excess;
     options.pending_bytes = 1000;
     restart();
     append("opens");
@@ -451,6 +453,7 @@ TEST_F(JournalTest, MemoryForASlowDiskIsBounded) {
     disk->hold_syncs(false);
     shard.run([&] { return good == 4; });
     EXPECT_TRUE(try_append(std::string(3000, 'b'))) << "alone, a record may be larger than the bound";
+    EXPECT_EQ(excess.of(Capacity::journal_queue), 6U);
 }
 
 TEST_F(JournalTest, ARecordThatCannotBeIsRefused) {

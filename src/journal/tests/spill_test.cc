@@ -1,5 +1,6 @@
 #include <fmt/format.h>
 
+#include "base/tests/excess.h"
 #include "journal/format.h"
 #include "journal/tests/fixture.h"
 
@@ -40,6 +41,7 @@ class SpillTest : public JournalFixture {
 };
 
 TEST_F(SpillTest, EntriesPastTheWindowAreCountedAndLoadedInOrder) {
+    const Excess excess;
     const auto began = clock.wall_micros();
     const auto ids = release_all({"a", "b", "c", "d", "e"});
     clock.advance(Seconds(5));
@@ -66,6 +68,7 @@ TEST_F(SpillTest, EntriesPastTheWindowAreCountedAndLoadedInOrder) {
     EXPECT_THAT(drain(), ElementsAre("c", "d", "e", "f"));
     EXPECT_EQ(journal->owed_entries(), 0u);
     EXPECT_EQ(journal->first_waiting(1, 1), journal->next_id());
+    EXPECT_GT(excess.of(Capacity::pending_window), 0U);
 }
 
 TEST_F(SpillTest, ALateReleaseKeepsItsPlace) {

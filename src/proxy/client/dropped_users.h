@@ -1,7 +1,6 @@
 #pragma once
 
 #include <atomic>
-#include <cstddef>
 #include <cstdint>
 #include <deque>
 #include <mutex>
@@ -9,19 +8,18 @@
 #include <string>
 #include <utility>
 
+#include "base/capacities.h"
+
 namespace penumbra::proxy {
 
 /// The latest users that have lost their role or its LOGIN. Each shard closes their connections, because the cluster
 /// that does not know them would go on serving these. Any thread.
 class DroppedUsers {
   public:
-    /// More than are dropped between two looks of a shard.
-    static constexpr std::size_t kCapacity = 16384;
-
     void add(std::string user) {
         const std::lock_guard lock(mutex_);
         users_.push_back(std::move(user));
-        if (users_.size() > kCapacity) users_.pop_front();
+        if (users_.size() > capacities().dropped_users) users_.pop_front();
         ++added_;
     }
     /// Returns the users that were added after the first `seen`, and advances `seen`. Takes no lock if there are none.
@@ -30,7 +28,7 @@ class DroppedUsers {
         if (seen == added_) return fresh;
         const std::lock_guard lock(mutex_);
         for (auto user = users_.rbegin(); user != users_.rend() && seen < added_; ++user, ++seen) fresh.insert(*user);
-        seen = added_;
+        for (; seen < added_; ++seen) count_exceeded(Capacity::dropped_users);
         return fresh;
     }
 

@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "base/capacities.h"
+
 namespace penumbra::proxy {
 
 bool ShardShare::was_shown(std::uint64_t key, SteadyTime now) const {
@@ -13,8 +15,10 @@ bool ShardShare::was_shown(std::uint64_t key, SteadyTime now) const {
 
 void ShardShare::note_shown(std::uint64_t key, SteadyTime now) {
     // To forget a statement only sends it to the leader once more.
-    constexpr std::size_t kMostShown = 32768;
-    if (shown_.size() >= kMostShown) shown_.clear();
+    if (shown_.size() >= capacities().shown_statements && !shown_.contains(key)) {
+        count_exceeded(Capacity::shown_statements);
+        shown_.clear();
+    }
     shown_[key] = now;
 }
 

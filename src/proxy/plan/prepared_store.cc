@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <system_error>
 
+#include "base/capacities.h"
+
 namespace penumbra::proxy {
 
 namespace {
@@ -141,6 +143,7 @@ Status PreparedStore::make_room() {
         }
     }
     TRY(database_->query("DELETE FROM statements WHERE number < ?").bind(oldest).run());
+    for (auto dropped = database_->changes(); dropped > 0; --dropped) count_exceeded(Capacity::prepared_statements);
     bytes_ = kept;
     return ok();
 }

@@ -202,8 +202,7 @@ void Usage::add_permission(const std::string& user, const UsedPermission& permis
 }
 
 void Usage::add_demand(const Demand& demand) {
-    constexpr std::size_t kMaxDemands = 1 << 18;
-    const auto is_full = [this] { return demands_.size() >= kMaxDemands; };
+    const auto is_full = [this] { return demands_.size() >= capacities().guardrail_demands; };
     const std::lock_guard lock(mutex_);
     const auto period =
         demand.seen_at.time_since_epoch() / std::max<Nanos>(window_.value_or(Nanos::max()) / 2, Seconds(1));

@@ -1,6 +1,7 @@
 // What requests and answers may hold: every byte is paid for, given back, and refused with OVERLOADED past the budget.
 #include <gtest/gtest.h>
 
+#include "base/tests/excess.h"
 #include "proxy/shard/request_cost.h"
 #include "proxy/tests/support/world.h"
 
@@ -222,6 +223,7 @@ TEST_F(SlowClientsTest, LeaveRoomForThoseWhoRead) {
 }
 
 TEST_F(SlowClientsTest, AreNotReadFromUntilTheyRead) {
+    const Excess excess;
     use_it_up();
     for (auto& one : slow) one->raw(frame_of(3000, kSelect));
     const auto before = world.source->asked.size();
@@ -233,6 +235,7 @@ TEST_F(SlowClientsTest, AreNotReadFromUntilTheyRead) {
         EXPECT_FALSE(one->wait(3000).empty());
         EXPECT_EQ(one->answers[3000].size(), 1U);
     }
+    EXPECT_GT(excess.of(Capacity::client_requests), 0U);
 }
 
 TEST_F(SlowClientsTest, GiveBackAllWhenTheyLeave) {

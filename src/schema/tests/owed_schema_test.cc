@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "base/tests/excess.h"
 #include "cluster/tests/support/loop.h"
 #include "cql/language/parser.h"
 #include "schema/default_ttl_changes.h"
@@ -103,12 +104,14 @@ TEST_F(PendingChanges, TheNextLeaderLearnsAForgottenTime) {
 }
 
 TEST(EmptiedTables, AForgottenTimeCountsForEveryTable) {
+    const Excess excess;
     EmptiedTables emptied;
     for (std::size_t i = 0; i <= EmptiedTables::kKept; ++i)
         emptied.note("ks", std::to_string(i), 10 + static_cast<std::int64_t>(i));
     EXPECT_TRUE(emptied.since("ks", "0", 10));
     EXPECT_TRUE(emptied.since("ks", "never", 10));
     EXPECT_FALSE(emptied.since("ks", "never", 11));
+    EXPECT_EQ(excess.of(Capacity::emptied_tables), 1U);
 }
 
 TEST_F(PendingChanges, AShardFollowsEachStateOfADefaultTtl) {

@@ -39,7 +39,7 @@ void Observations::add(Observation observation, std::int64_t now) {
     if (!is_detailed(observation) || detailed_[kind] < capacities().observations_per_kind ||
         seen_.contains(observation))
         return put(std::move(observation), now);
-    count_exceeded(Capacity::observations_per_kind);
+    count_exceeded(observation.shape.empty() ? Capacity::observed_pairs : Capacity::observations_per_kind);
     if (INJECT("sync.forget_observation")) return;
     const bool is_ttl =
         observation.lacks_ttl_on(routing::Side::source) || observation.lacks_ttl_on(routing::Side::target);

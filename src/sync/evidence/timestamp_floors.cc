@@ -17,8 +17,6 @@ namespace {
 constexpr std::int64_t kSecond = 1'000'000;
 constexpr auto kHighestFloor = 2 * TimestampFloors::kMostSkew;
 static_assert(kHighestFloor < RisingTimestamp::kMostAhead);
-/// Of each cluster. This bounds the bytes that a switch adds to the state.
-constexpr std::size_t kRecordedStrays = 256;
 /// Stands for the number of a slot. Earlier releases read it as slot 0.
 constexpr std::string_view kAllSlots = "all";
 
@@ -70,8 +68,8 @@ void TimestampFloors::record_strays(std::uint64_t epoch, std::int64_t now) {
         }
         std::ranges::sort(recent, std::greater());
         auto of_all = on(side).of_all.get(now);
-        if (const auto most = std::min(kRecordedStrays, capacities().observations_per_kind - 1); recent.size() > most) {
-            count_exceeded(Capacity::recorded_strays);
+        const auto most = std::min(capacities().recorded_strays, capacities().observations_per_kind - 1);
+        if (recent.size() > most) {
             of_all = std::max(of_all, recent[most].first);
             recent.resize(most);
         }
@@ -126,8 +124,8 @@ bool TimestampFloors::is_below(std::optional<cql::Token> token, std::int64_t tim
                                std::int64_t now) const {
     // Most writes are above every floor, and their slot would be a cache miss.
     if (timestamp <= highest_.stored()) {
-        const auto floor = std::max(of_all_.get(now), token ? floors_.of(*token, now) : 0);
-        if (floor > 0 && timestamp <= floor) return true;
+        if (const auto floor = of_all_.get(now); floor > 0 && timestamp <= floor) return true;
+        if (token && floors_.reaches(*token, timestamp, now)) return true;
     }
     return shadow_since > 0 && timestamp < std::max(shadow_since, time_in(began_at_, now)) + lead(now);
 }
@@ -148,9 +146,12 @@ void TimestampFloors::pass_stray(routing::Side from, cql::Token token, std::int6
 
 bool TimestampFloors::is_below_stray(routing::Side side, cql::Token token, std::int64_t timestamp,
                                      std::int64_t now) const {
+    if (timestamp < now - kMostSkew || timestamp > now + RisingTimestamp::kMostAhead) return false;
     // A driver's retry of the failed write has the same timestamp, and passes.
-    return timestamp >= now - kMostSkew &&
-           timestamp < std::max(on(side).of_all.get(now), on(side).slots.of(token, now));
+    if (on(side).slots.reaches(token, timestamp + 1, now)) return true;
+    if (timestamp >= on(side).of_all.get(now)) return false;
+    count_exceeded(Capacity::recorded_strays);
+    return true;
 }
 
 }  // namespace penumbra::sync

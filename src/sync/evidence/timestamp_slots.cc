@@ -2,6 +2,9 @@
 
 #include <algorithm>
 
+#include "base/capacities.h"
+#include "base/inject.h"
+
 namespace penumbra::sync {
 
 namespace {
@@ -15,12 +18,17 @@ std::size_t slot_of(cql::Token token) {
 }
 
 std::uint64_t fingerprint_of(cql::Token token) {
+    if (INJECT("sync.share_timestamp_slot")) return 0;
     return (static_cast<std::uint64_t>(token.value()) / TimestampSlots::kSlots) & kFingerprintMask;
 }
 
 std::int64_t timestamp_in(std::uint64_t packed, std::int64_t now) {
     const auto timestamp = static_cast<std::int64_t>(packed >> kFingerprintBits);
     return timestamp > now + RisingTimestamp::kMostAhead ? 0 : timestamp;
+}
+
+std::int64_t own_timestamp(std::uint64_t packed, cql::Token token, std::int64_t now) {
+    return (packed & kFingerprintMask) == fingerprint_of(token) ? timestamp_in(packed, now) : 0;
 }
 
 }  // namespace
@@ -41,7 +49,7 @@ void TimestampSlots::lift(cql::Token token, std::int64_t timestamp, std::int64_t
         const auto known = timestamp_in(before, now);
         // This comes before the exchange, and of() reads in the opposite order. So no reader misses the value.
         if ((before & kFingerprintMask) != fingerprint) {
-            slot.displaced.lift(known, now);
+            if (!INJECT("sync.forget_displaced_timestamp")) slot.displaced.lift(known, now);
         } else if (known >= timestamp) {
             return;
         }
@@ -50,9 +58,16 @@ void TimestampSlots::lift(cql::Token token, std::int64_t timestamp, std::int64_t
 
 std::int64_t TimestampSlots::of(cql::Token token, std::int64_t now) const {
     const auto& slot = slots_[slot_of(token)];
-    const auto last = slot.last.load();
-    const auto own = (last & kFingerprintMask) == fingerprint_of(token) ? timestamp_in(last, now) : 0;
+    const auto own = own_timestamp(slot.last.load(), token, now);
     return std::max(own, slot.displaced.get(now));
+}
+
+bool TimestampSlots::reaches(cql::Token token, std::int64_t timestamp, std::int64_t now) const {
+    timestamp = std::max<std::int64_t>(timestamp, 1);  // An empty slot has 0.
+    if (of(token, now) < timestamp) return false;
+    if (own_timestamp(slots_[slot_of(token)].last.load(), token, now) < timestamp)
+        count_exceeded(Capacity::timestamp_slots);
+    return true;
 }
 
 void TimestampSlots::lift_slot(std::size_t slot, std::int64_t timestamp, std::int64_t now) {

@@ -38,6 +38,8 @@ class TimestampSlots {
 
     void lift(cql::Token token, std::int64_t timestamp, std::int64_t now);
     std::int64_t of(cql::Token token, std::int64_t now) const;
+    /// Whether of() is at least `timestamp`. A yes that rests only on a displaced timestamp is counted.
+    bool reaches(cql::Token token, std::int64_t timestamp, std::int64_t now) const;
 
     /// These two are for all partitions of a slot.
     void lift_slot(std::size_t slot, std::int64_t timestamp, std::int64_t now);

@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "base/capacities.h"
 #include "sync/pending/item.h"
 #include "sync/reconcile/compare.h"
 #include "sync/rows/schema_check.h"
@@ -83,7 +84,9 @@ void Verify::note(Extent::Tables& tables, const Extent::TableName& table, const 
     const std::lock_guard lock(mutex_);
     auto& tokens = tables[table];
     for (const auto& range : ranges) tokens.add(range);
-    if (tokens.ranges().size() > kMaxRanges) tokens.close_gaps(kMaxRanges / 2);
+    if (tokens.ranges().size() <= kMaxRanges) return;
+    count_exceeded(Capacity::doubt_ranges);
+    tokens.close_gaps(kMaxRanges / 2);
 }
 
 Task<Status> Verify::examine(SplitRun* run, std::vector<RowKey> keys, bool* is_blamed) {

@@ -205,7 +205,7 @@ void Resyncer::choose_undo(const Target& target, WorkOptions& work) {
 
 /// Clients are held meanwhile, so it looks at a bounded number of items.
 ListTimes Resyncer::pending_list_times(routing::ScopeId scope, const Rows& partition) {
-    constexpr std::size_t kMaxItems = 4096;
+    const auto most = capacities().list_writes;
     queue_.refresh();
     const auto now = Shard::here().clock().wall_micros();
     const auto schema = context_.own.schema();
@@ -223,9 +223,9 @@ ListTimes Resyncer::pending_list_times(routing::ScopeId scope, const Rows& parti
             if (emptied) queued->list_times = emptied.value().times;  // Its own step reports an error.
         }
         times.merge(queued->list_times);
-        return ++seen == kMaxItems;
+        return ++seen == most;
     });
-    if (seen == kMaxItems) count_exceeded(Capacity::list_writes);
+    if (seen == most) count_exceeded(Capacity::list_writes);
     return times;
 }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/capacities.h"
 #include "base/inject.h"
 #include "runtime/shard.h"
 #include "sync/pending/item.h"
@@ -14,7 +15,8 @@ namespace {
 /// Blocks on the disk.
 bool has_rejected_write(const journal::Journal& journal, routing::Side shadow, routing::ScopeId scope,
                         const Rows& row) {
-    const auto rejected = journal.set_aside_entries(scope.value(), kMaxRejectedInSample + 1);
+    const auto most = capacities().sampled_rejections;
+    const auto rejected = journal.set_aside_entries(scope.value(), most + 1);
     const auto may_explain = [&](const journal::SetAsideEntry& one) {
         if (one.entry.stream != write_stream(shadow)) return false;
         const auto payload = journal.read(one.entry.id);
@@ -24,7 +26,7 @@ bool has_rejected_write(const journal::Journal& journal, routing::Side shadow, r
         return !item || item.value().rows.empty() ||
                std::ranges::any_of(item.value().rows, [&row](const Rows& rows) { return have_common_rows(rows, row); });
     };
-    return rejected.size() > kMaxRejectedInSample || std::ranges::any_of(rejected, may_explain);
+    return rejected.size() > most || std::ranges::any_of(rejected, may_explain);
 }
 
 }  // namespace

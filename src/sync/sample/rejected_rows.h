@@ -1,14 +1,9 @@
 #pragma once
 
-#include <cstddef>
-
 #include "journal/journal.h"
 #include "sync/io/options.h"
 
 namespace penumbra::sync {
-
-/// Each question reads the scope's rejected entries, so a scope with more of them is not sampled.
-inline constexpr std::size_t kMaxRejectedInSample = 256;
 
 /// Extends WorkOptions::is_undecided to the partitions of writes that the shadow has rejected, so that the Confirmer
 /// reports no difference there.

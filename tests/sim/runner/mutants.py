@@ -16,7 +16,7 @@ LIST = Path(__file__).resolve().parents[1] / "mutants.toml"
 
 @dataclass
 class Catcher:
-    scenario: str = ""  # A test in scenarios/. Without one, the other members are the script of a round.
+    scenario: str = ""  # Tests in scenarios/, which must all catch it. Otherwise the rest is the script of a round.
     seed: int = 0
     features: str = ""
     steps: str = ""
@@ -44,10 +44,12 @@ def harm_in(report):
 def catch(mutant, catcher):
     """Whether it fails with the mutant and passes without it, and what happened."""
     if catcher.scenario:
-        if scenario_passes(catcher.scenario, mutant):
-            return False, f"{catcher.scenario} passes"
-        is_sound = scenario_passes(catcher.scenario)
-        return is_sound, catcher.scenario + ("" if is_sound else " fails without the mutant, too")
+        for scenario in catcher.scenario.split():
+            if scenario_passes(scenario, mutant):
+                return False, f"{scenario} passes"
+            if not scenario_passes(scenario):
+                return False, f"{scenario} fails without the mutant, too"
+        return True, catcher.scenario
     harm = harm_in(play(PROGRAM, catcher.seed, *catcher.flags(), fault=mutant))
     if not harm:
         return False, f"seed {catcher.seed} no longer reaches its fault"

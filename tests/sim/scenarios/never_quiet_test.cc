@@ -517,19 +517,34 @@ TEST(NeverQuiet, AWriteToListedPartitionsResyncsOnlyThose) {
     });
 }
 
+/// Only the source has the write when it is lost.
+void fail_over_after(Scenario& scenario, const std::string& write, const std::string& query,
+                     const std::string& expected) {
+    BusyTenant tenant(scenario);
+    scenario.world().disturbances.mark();
+    scenario.set_links(Side::target, network::cut);
+    std::this_thread::sleep_for(Seconds(40));
+    ASSERT_TRUE(tenant.send(write));
+    scenario.set_links(Side::source, network::cut);
+    scenario.set_links(Side::target, network::open);
+    std::this_thread::sleep_for(Seconds(40));
+    succeed(scenario.world(), {"failover", "acme", "--to", "target"});
+    EXPECT_EQ(tenant.read(query), expected);
+    EXPECT_EQ(scenario.migration("acme").at_risk_listed, 0);
+}
+
 TEST(NeverQuiet, AFailoverAppliesAWriteOnceToEachListedPartition) {
+    Scenario::play({}, [](Scenario& scenario) { fail_over_after(scenario, kAppendToPages, kPages, "([1]) ([1])"); });
+}
+
+TEST(NeverQuiet, AFailoverCountsOnceInEachListedPartition) {
     Scenario::play({}, [](Scenario& scenario) {
-        BusyTenant tenant(scenario);
-        scenario.world().disturbances.mark();
-        scenario.set_links(Side::target, network::cut);
-        std::this_thread::sleep_for(Seconds(40));
-        ASSERT_TRUE(tenant.send(kAppendToPages));
-        scenario.set_links(Side::source, network::cut);
-        scenario.set_links(Side::target, network::open);
-        std::this_thread::sleep_for(Seconds(40));
-        succeed(scenario.world(), {"failover", "acme", "--to", "target"});
-        EXPECT_EQ(tenant.read(kPages), "([1]) ([1])");
-        EXPECT_EQ(scenario.migration("acme").at_risk_listed, 0);
+        auto& source = scenario.world().site(Side::source).cluster();
+        source.execute("CREATE TABLE shop.tallies (n counter, tenant_id text, id int, PRIMARY KEY ((tenant_id, id)))")
+            .value();
+        const std::string rows = " WHERE tenant_id = 'acme' AND id IN (1, 2)";
+        fail_over_after(scenario, "UPDATE shop.tallies SET n = n + 1" + rows, "SELECT n FROM shop.tallies" + rows,
+                        "(1) (1)");
     });
 }
 

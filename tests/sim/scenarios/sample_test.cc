@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 #include <gmock/gmock.h>
 
+#include "base/capacities.h"
 #include "cql/types/scalars.h"
 #include "sim/scenarios/scenario.h"
 
@@ -113,6 +114,20 @@ TEST(Sample, ARejectedWriteHidesOnlyItsOwnPartition) {
         EXPECT_EQ(stock.sync(), "behind");
         stock.truncate(Side::target);
         stock.await_doubt();
+    });
+}
+
+TEST(Sample, AMigrationWithTooManyRejectedWritesIsCounted) {
+    Scenario::play({}, [](Scenario& scenario) {
+        set_capacities({.sampled_rejections = 0});
+        Stock stock(scenario, 10);
+        stock.prove();
+        stock.target().cluster().refuse_writes(Seconds(5));
+        Client client(scenario.deployment().contact_points());
+        ASSERT_TRUE(client.execute({"INSERT INTO shop.stock (tenant_id, bucket, id, n) VALUES ('acme', 77, 0, 1)"}));
+        Scenario::await("the count", 2 * kMinute, [&] {
+            return scenario.metric(R"(penumbra_capacity_exceeded_total{capacity="sampled_rejections"})") > 0;
+        });
     });
 }
 

@@ -167,7 +167,7 @@ groups:
           runbook: docs/operating.md#when-an-alert-fires
       - alert: PenumbraCapacityExceeded
         # Normal load exceeds these at little cost.
-        expr: increase(penumbra_capacity_exceeded_total{capacity!~"pending_window|remembered_resyncs|coverage_records|list_writes|recorded_strays|stored_doubt_ranges|cell_removals|undo_expiries|sampled_write_keys|pools|client_requests|cached_texts"}[10m]) > 0
+        expr: increase(penumbra_capacity_exceeded_total{capacity!~"pending_window|remembered_resyncs|coverage_records|list_writes|recorded_strays|timestamp_slots|doubt_ranges|stored_doubt_ranges|observed_pairs|reported_writes|cell_removals|undo_expiries|sampled_write_keys|pools|client_requests|cached_texts"}[10m]) > 0
         labels: {severity: warning}
         annotations:
           summary: The capacity {{ $labels.capacity }} is exceeded

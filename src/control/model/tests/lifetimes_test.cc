@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "base/capacities.h"
+#include "base/tests/excess.h"
 
 namespace penumbra::control {
 namespace {
@@ -59,6 +60,7 @@ TEST_F(HiddenTimes, AStatementAfterTheCopyPutsItsElementsInDoubt) {
 }
 
 TEST_F(HiddenTimes, AnUnknownTtlPastTheCapacityStillRequiresANewCopy) {
+    const Excess excess;
     set_capacities({.observations_per_kind = 1});
     evidence.observations->add({Kind::unknown_ttl_on_target, "ks", "t", {}, routing::ScopeId(1)}, 1);
     guess(Kind::unknown_ttl_on_target);
@@ -67,6 +69,28 @@ TEST_F(HiddenTimes, AnUnknownTtlPastTheCapacityStillRequiresANewCopy) {
     EXPECT_FALSE(ttls().passed);
     evidence.observations->erase_if([&](const sync::Observation& one) { return one.scope == migration.id; });
     EXPECT_TRUE(ttls().passed) << "a new copy has begun";
+    EXPECT_EQ(excess.of(Capacity::observed_pairs), 1U);
+    EXPECT_EQ(excess.of(Capacity::observations_per_kind), 0U);
+}
+
+TEST_F(HiddenTimes, PastTheCapacityTheGateNamesEachTableThatKeepsItClosed) {
+    const cql::Table other{"ks", "other"};
+    const auto gate = [&] { return ttls_gate({&table, &other}, after(0), Seconds(86400)); };
+    const auto copy = [&](const std::vector<std::string>& tables_without_rule) {
+        evidence.observations->erase_if([&](const sync::Observation& one) { return one.scope == migration.id; });
+        set_capacities({.observations_per_kind = 0});
+        for (const auto& name : tables_without_rule)
+            evidence.observations->add({Kind::assumed_no_ttl_on_target, "ks", name, {}, migration.id}, kCopied);
+        set_capacities({});
+    };
+    copy({"t", "other"});
+    see(Kind::collection_ttl);
+    set_rule("ks.t=row");
+    copy({"other"});
+    EXPECT_THAT(gate().detail, HasSubstr("ks.other"));
+    evidence.ttl_rules->set(sync::parse_ttl_rules({"ks.t=row", "ks.other=none"}).value());
+    copy({});
+    EXPECT_TRUE(gate().passed);
 }
 
 TEST_F(HiddenTimes, ALateWriterCountsUntilItHasPassedTheGuessOrStopped) {

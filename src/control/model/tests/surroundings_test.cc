@@ -32,5 +32,21 @@ TEST_F(JournalOwedTest, ARepairTakesASpilledStatementForAnUnconfirmedWrite) {
     EXPECT_TRUE(loop.on([&] { return work.is_undecided(row(2)); }));
 }
 
+TEST_F(JournalOwedTest, OnlyARangeIsAGapForACopy) {
+    const JournalOwed owed(*journal, *orders, *follow_ups);
+    const auto has_gaps = [&] {
+        await_appends();
+        return has_journal_gaps(owed, routing::ScopeId(kScope), routing::Side::target);
+    };
+    Bytes payload;
+    sync::encode_owed_statement(sync::testing::kAccepted, "app", {}, {{"app", "rows", cql::encode_int(1)}},
+                                cql::encode_int(0), payload, sync::AddsToLists::yes);
+    append(payload);
+    EXPECT_FALSE(has_gaps());
+    ASSERT_EQ(journal->owed_of(1, kScope).tagged(sync::tag::kAtRisk), 1U);
+    owe({"app", "rows"});
+    EXPECT_TRUE(has_gaps());
+}
+
 }  // namespace
 }  // namespace penumbra::control

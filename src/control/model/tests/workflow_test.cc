@@ -6,6 +6,7 @@
 #include <gtest/gtest.h>
 
 #include "base/capacities.h"
+#include "base/tests/excess.h"
 #include "control/model/data_gates.h"
 #include "control/model/shadow_state.h"
 
@@ -230,6 +231,7 @@ TEST(Jobs, RunWhileShadowed) {
 }
 
 TEST(Gates, AReadPastTheCapacityStillClosesTheGateOfItsTable) {
+    const Excess excess;
     const cql::Table carts{"shop", "carts"};
     sync::Observations seen;
     set_capacities({.observations_per_kind = 1});
@@ -242,6 +244,7 @@ TEST(Gates, AReadPastTheCapacityStillClosesTheGateOfItsTable) {
     const cql::Table orders{"shop", "orders"};
     EXPECT_FALSE(reads_gate({&orders}, seen.all(), UnmergeableReads::gate, 3).passed);
     EXPECT_FALSE(reads_gate({&carts}, seen.all(), UnmergeableReads::gate, 3).passed);
+    EXPECT_EQ(excess.of(Capacity::observations_per_kind), 2U);
 }
 
 TEST(Gates, CellsFromTheFutureCloseTheClocksWhereConditionsAreUsed) {
@@ -260,6 +263,7 @@ TEST(Gates, CellsFromTheFutureCloseTheClocksWhereConditionsAreUsed) {
     };
     see(Side::source, 2000);
     EXPECT_FALSE(gate({ss, tp}, {&accounts}, 1000).passed);
+    EXPECT_EQ(gate({ss, tp}, {&accounts}, 1000).remedy, Remedy::in_detail);
     EXPECT_TRUE(gate({ss, tp}, {&accounts}, 2000).passed);
     EXPECT_TRUE(gate({ss, tp}, {}, 1000).passed);
     EXPECT_THAT(gate({ss, tp}, {}, 1000).detail, HasSubstr("cells from the future are in shop.accounts"));

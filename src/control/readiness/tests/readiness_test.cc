@@ -6,6 +6,7 @@
 #include <gtest/gtest.h>
 
 #include "base/capacities.h"
+#include "base/tests/excess.h"
 #include "control/readiness/statement_trimmer.h"
 #include "control/readiness/usage_codec.h"
 #include "control/tests/fakes.h"
@@ -220,6 +221,7 @@ TEST_F(ReadinessGates, ViewsMasksAndFunctionsRequireFurtherRights) {
 }
 
 TEST_F(ReadinessGates, TheStoredFormIsBoundedAndHasNoPassword) {
+    const Excess excess;
     set_capacities({.stored_usage_bytes = 56 << 10});
     writes("app", "orders");
     const std::string padding(4000, 'c');
@@ -248,9 +250,11 @@ TEST_F(ReadinessGates, TheStoredFormIsBoundedAndHasNoPassword) {
     EXPECT_EQ(*leader.changes_after(0).logins.at(0).logins[1], *cluster::plain_login({"app", "secret"}));
     sends("SELECT newest FROM shop.orders");
     EXPECT_EQ(usage.changes_after(record.version).statements.size(), 1U);
+    EXPECT_GT(excess.of(Capacity::stored_usage_bytes), 0U);
 }
 
 TEST_F(ReadinessGates, OnlyHarmlessStatementsMakeRoom) {
+    const Excess excess;
     set_capacities({.statement_shapes = 3, .unchecked_statements = 10});
     target->refusals["SELECT rare FROM shop.orders"] = "no index";
     sends("SELECT rare FROM shop.orders", Seconds(120));
@@ -266,15 +270,18 @@ TEST_F(ReadinessGates, OnlyHarmlessStatementsMakeRoom) {
     proxy::Usage restarted;
     restarted.merge(usage.changes_after(0));
     EXPECT_TRUE(restarted.has_conditional_write({"shop", "orders"}, shard.clock().now() - Seconds(200)));
+    EXPECT_GT(excess.of(Capacity::statement_shapes), 0U);
 }
 
 TEST_F(ReadinessGates, AFloodOfUncheckedStatementsClosesOnlyTheGateOfItsTable) {
+    const Excess excess;
     set_capacities({.statement_shapes = 2, .unchecked_statements = 2});
     const auto now = shard.clock().now();
     for (std::uint64_t i = 0; i < 4; ++i) usage.add_statement(i, {{"shop", "logs"}, "SELECT * FROM shop.logs"}, now);
     sends("SELECT * FROM shop.orders");
     EXPECT_THAT(judged(MoveGate::statements_ready).detail, HasSubstr("all statement shapes that were seen (1)"));
     EXPECT_EQ(usage.of({{"shop", "logs"}}, now).gaps.size(), 1U);
+    EXPECT_EQ(excess.of(Capacity::unchecked_statements), 4U);
 }
 
 TEST_F(ReadinessGates, AFloodOfRefusedStatementsClosesOnlyTheGateOfItsTable) {
@@ -299,6 +306,7 @@ TEST_F(ReadinessGates, ChangesIncludeEachTableThatWasUsedSince) {
 }
 
 TEST_F(ReadinessGates, AGapClosesItsGateUntilTheWindowHasPassed) {
+    const Excess excess;
     set_capacities({.incidents = 0, .users = 1});
     writes("one", "orders", Seconds(120));
     writes("two", "orders", Seconds(120));
@@ -318,6 +326,8 @@ TEST_F(ReadinessGates, AGapClosesItsGateUntilTheWindowHasPassed) {
     readiness.set_window(Seconds(60));
     EXPECT_TRUE(judged(MoveGate::users_ready).passed);
     EXPECT_TRUE(judged(MoveGate::statements_ready).passed);
+    EXPECT_EQ(excess.of(Capacity::incidents), 1U);
+    EXPECT_GT(excess.of(Capacity::users), 0U);
 }
 
 TEST_F(ReadinessGates, EntriesPastTheWindowMakeRoom) {
@@ -333,6 +343,7 @@ TEST_F(ReadinessGates, EntriesPastTheWindowMakeRoom) {
 }
 
 TEST_F(ReadinessGates, PastTheCapacityOfPermissionsEveryRoleCounts) {
+    const Excess excess;
     set_capacities({.user_permissions = 0});
     writes("rare", "orders");
     source->roles.checks_passwords = target->roles.checks_passwords = true;
@@ -342,15 +353,39 @@ TEST_F(ReadinessGates, PastTheCapacityOfPermissionsEveryRoleCounts) {
     EXPECT_TRUE(judged(MoveGate::users_ready).passed);
     target->roles.is_complete = false;
     EXPECT_THAT(judged(MoveGate::users_ready).detail, HasSubstr("permissions on shop.orders did not fit"));
+    EXPECT_GT(excess.of(Capacity::user_permissions), 0U);
+}
+
+TEST_F(ReadinessGates, ADemandThatDoesNotFitClosesTheGate) {
+    const Excess excess;
+    set_capacities({.guardrail_demands = 0});
+    usage.add_demand({{"shop", "orders"}, "app", proxy::Measure::value_bytes, 1024, shard.clock().now()});
+    EXPECT_THAT(judged(MoveGate::statements_ready).detail, HasSubstr("some statements on shop.orders did not fit"));
+    EXPECT_EQ(excess.of(Capacity::guardrail_demands), 1U);
+}
+
+TEST_F(ReadinessGates, ThePermissionsOfFiveThousandTenantsFitIntoMemoryAndTheState) {
+    const auto now = shard.clock().now();
+    for (int tenant = 0; tenant < 5000; ++tenant) {
+        const auto user = fmt::format("tenant_{}", tenant);
+        for (int i = 0; i < 25; ++i) {
+            const proxy::UsedTable table("marketplace", fmt::format("orders_by_day_{}", (tenant + i) % 2000));
+            usage.add_permission(user, {table, proxy::Permission::select}, now);
+            usage.add_permission(user, {table, proxy::Permission::modify}, now);
+        }
+    }
+    EXPECT_FALSE(usage_notes(usage.changes_after(0), shard.clock()).contains("-gaps"));
 }
 
 TEST_F(ReadinessGates, AShardReportsEveryUseThatItsFilterCannotHold) {
+    const Excess excess;
     set_capacities({.reported_uses = 1});
     proxy::UsageFilter filter;
     const auto now = shard.clock().now();
     EXPECT_TRUE(filter.is_due(1, now));
     EXPECT_TRUE(filter.is_due(2, now));
     EXPECT_FALSE(filter.is_due(1, now));
+    EXPECT_EQ(excess.of(Capacity::reported_uses), 1U);
 }
 
 TEST_F(ReadinessGates, WhatBothClustersRefuseDoesNotCount) {

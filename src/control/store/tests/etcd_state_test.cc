@@ -219,6 +219,19 @@ TEST(EtcdState, ManyRowsGoInSteps) {
     EXPECT_THAT(store.portions(job.scope).value(), IsEmpty());
 }
 
+TEST(EtcdState, TheLargeDoubtsOfManyMigrationsGoInSteps) {
+    const TempDirectory directory;
+    auto store = StateStore::open(place_in(EtcdServer::shared(), directory, "doubts")).value();
+    sync::Extent::Tables tables;
+    for (int i = 0; i < 500; ++i) tables[{std::string(48, 'k'), std::string(44, 't') + std::to_string(i)}].add({});
+    std::vector<Migration> all;
+    for (int i = 0; i < 30; ++i) {
+        all.push_back(store.create(named("tenant" + std::to_string(i))).value());
+        all.back().sync.doubts.add({.why = "a crash", .rows = sync::Extent(tables)});
+    }
+    EXPECT_TRUE(store.put(all));
+}
+
 TEST(EtcdState, LoginsAreUsedAndRefusalsSayWhatIsMissing) {
     EtcdServer server;
     const auto post = [&](std::string_view path, const boost::json::object& request) { server.call(path, request); };

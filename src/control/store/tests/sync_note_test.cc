@@ -3,6 +3,7 @@
 #include <boost/json.hpp>
 #include <gtest/gtest.h>
 
+#include "base/tests/excess.h"
 #include "control/model/health.h"
 #include "control/model/shadow_state.h"
 
@@ -31,7 +32,7 @@ Migration reopened(Migration migration, const std::string& note) {
 
 /// The note as the last release writes it back.
 boost::json::object without_extents(const Migration& migration) {
-    auto note = boost::json::parse(encode_sync(migration.sync)).as_object();
+    auto note = boost::json::parse(encode_sync(migration)).as_object();
     note.erase("proof");
     return note;
 }
@@ -40,25 +41,66 @@ TEST(SyncNote, KeepsTheExtentOfEachDoubt) {
     auto migration = verified_standby();
     const auto row = sync::Extent::of_table({"ks", "a"}, sync::TokenRange::of(cql::kMaxToken));
     apply(migration, event::ClusterRestarted{routing::Side::source, row, sync::Extent::of_table({"ks", "b"})}, 6);
-    EXPECT_EQ(reopened(migration, encode_sync(migration.sync)).sync, migration.sync);
+    EXPECT_EQ(reopened(migration, encode_sync(migration)).sync, migration.sync);
 }
 
 TEST(SyncNote, KeepsTheUnevenReplicasOfACancelledMigration) {
     auto migration = verified_standby();
     apply(migration, event::PhaseChanged{routing::Phase::source_only}, 6);
     apply(migration, event::ReplicasLackRows{"why"}, 7);
-    EXPECT_TRUE(reopened(migration, encode_sync(migration.sync)).sync.has_uneven_replicas);
+    EXPECT_TRUE(reopened(migration, encode_sync(migration)).sync.has_uneven_replicas);
 }
 
 TEST(SyncNote, ManyPartitionsAreStoredAsASmallSuperset) {
+    const Excess excess;
     sync::Extent::Tables tables;
     for (std::int64_t token = 0; token < 10'000; ++token)
         tables[{"ks", "a"}].add(sync::TokenRange::of(cql::Token(token * token + 1)));
     auto migration = verified_standby();
+    migration.scope.tenants = {"acme"};
     apply(migration, event::WriterDied{"why", sync::Extent(tables)}, 6);
-    const auto note = encode_sync(migration.sync);
+    const auto note = encode_sync(migration);
     EXPECT_LT(note.size(), 16'384U);
     EXPECT_TRUE((migration.sync.doubts.rows() - reopened(migration, note).sync.doubts.rows()).empty());
+    EXPECT_EQ(excess.of(Capacity::stored_doubt_ranges), 1U);
+}
+
+/// Two partitions in each of 2,000 tables.
+sync::Extent rows_of_many_tables(const std::string& keyspace) {
+    sync::Extent::Tables tables;
+    for (int table = 0; table < 2000; ++table) {
+        for (const std::int64_t token : {INT64_MIN / 2, INT64_MAX / 2})
+            tables[{keyspace, "table_" + std::to_string(table)}].add(sync::TokenRange::of(cql::Token(token)));
+    }
+    return sync::Extent(std::move(tables));
+}
+
+TEST(SyncNote, ADoubtAboutThousandsOfTablesStaysExact) {
+    auto migration = verified_standby();
+    apply(migration, event::WriterDied{"why", rows_of_many_tables("ks")}, 6);
+    EXPECT_TRUE(reopened(migration, encode_sync(migration)).sync.doubts.rows() == rows_of_many_tables("ks"));
+}
+
+TEST(SyncNote, SeveralDoubtsShareTheBytesOfOneNote) {
+    using enum Doubt::Cause;
+    auto migration = verified_standby();
+    for (const auto cause : {unknown, shadow_lost, differs, in_flight})
+        migration.sync.doubts.add({.cause = cause, .why = "why", .rows = rows_of_many_tables(std::string(48, 'k'))});
+    const auto note = encode_sync(migration);
+    EXPECT_LT(note.size(), 520U << 10);
+    EXPECT_TRUE((migration.sync.doubts.rows() - reopened(migration, note).sync.doubts.rows()).empty());
+}
+
+TEST(Doubts, RangesPastTheCapacityAreWidened) {
+    const Excess excess;
+    Doubts doubts;
+    set_capacities({.doubt_ranges = 2});
+    for (const std::int64_t token : {10, 20, 1000})
+        doubts.add({.rows = sync::Extent::of_table({"ks", "a"}, sync::TokenRange::of(cql::Token(token)))});
+    set_capacities({});
+    for (const std::int64_t token : {10, 15, 20, 1000})
+        EXPECT_TRUE(doubts.rows().contains({"ks", "a"}, cql::Token(token)));
+    EXPECT_EQ(excess.of(Capacity::doubt_ranges), 1U);
 }
 
 TEST(SyncNote, AnEarlierReleaseSeesADoubtAboutAllRows) {

@@ -47,5 +47,15 @@ TEST_F(EffectShares, EachListedPartitionHasAStatementOfItsOwn) {
     EXPECT_THAT(frame, ::testing::AllOf(::testing::HasSubstr("acme"), ::testing::Not(::testing::HasSubstr("zeta"))));
 }
 
+TEST_F(EffectShares, AListedCounterIsAddedOnceAndOnlyInItsScope) {
+    const auto own = share("UPDATE app.hits SET n = n + 1 WHERE tenant IN ('zeta', 'acme', 'acme')", kAcme);
+    EXPECT_EQ(own.effect.state, State::unsent);
+    ASSERT_EQ(own.effect.writes.size(), 1U);
+    const auto& write = own.effect.writes.front();
+    EXPECT_EQ(write.kind, sync::EffectWrite::Kind::counter);
+    EXPECT_EQ(text_of(write.row.partition_key), "acme");
+    EXPECT_THAT(std::string(text_of(write.frame)), ::testing::Not(::testing::HasSubstr("zeta")));
+}
+
 }  // namespace
 }  // namespace penumbra::proxy::testing

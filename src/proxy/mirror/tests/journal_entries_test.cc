@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "base/tests/excess.h"
 #include "cluster/schema_reader.h"
 #include "proxy/tests/support/planned_request.h"
 
@@ -40,6 +41,25 @@ TEST_F(EntryBuilder, ACounterUpdateNamesItsRow) {
     const auto named = resyncs({});
     ASSERT_EQ(named.size(), 1U);
     EXPECT_EQ(named[0].clustering, std::vector<Bytes>{cql::encode_int(7)});
+}
+
+TEST_F(EntryBuilder, ACounterUpdateWithInNamesEachPartitionOnce) {
+    plan("UPDATE app.hits SET n = n + 1 WHERE tenant IN ('zeta', 'acme', 'zeta')");
+    const auto named = resyncs({});
+    ASSERT_EQ(named.size(), 2U);
+    EXPECT_EQ(text_of(named[0].partition_key), "acme");
+    EXPECT_EQ(text_of(named[1].partition_key), "zeta");
+}
+
+TEST_F(EntryBuilder, AListPastTheCapacityResyncsItsTable) {
+    const Excess excess;
+    std::string text = "UPDATE app.hits SET n = n + 1 WHERE tenant IN ('acme'";
+    for (std::size_t i = 0; i < ListedPartitions::kMaxPartitions; ++i) text += fmt::format(", 't{}'", i);
+    plan(text + ")");
+    const auto named = resyncs({});
+    ASSERT_EQ(named.size(), 1U);
+    EXPECT_TRUE(named[0].partition_key.empty());
+    EXPECT_EQ(excess.of(Capacity::listed_partitions), 1U);
 }
 
 TEST_F(EntryBuilder, AStatementCarriesTheProxysTimestampAndItsRow) {

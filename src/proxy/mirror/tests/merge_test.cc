@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 #include <gtest/gtest.h>
 
+#include "base/tests/excess.h"
 #include "cql/protocol/write_error.h"
 #include "cql/types/token.h"
 #include "proxy/tests/support/world.h"
@@ -169,15 +170,18 @@ class JournalQuota : public ::testing::Test {
 };
 
 TEST_F(JournalQuota, PastItASliceOfTheRingIsOwedAndTheClientIsToldTheTruth) {
+    const Excess excess;
     const auto owed = owed_for({"INSERT INTO app.rows (tenant, id, v) VALUES ('acme', 1, 'x')",
                                 "INSERT INTO app.rows (tenant, id, v) VALUES ('acme', 2, 'y')",
                                 "UPDATE app.hits SET n = n + 1 WHERE tenant = 'acme'"});
     const auto key = cql::encode_text("acme");
     EXPECT_EQ(owed, (std::vector{slice_with("rows", key), slice_with("hits", key)}))
         << "one order for however many writes";
+    EXPECT_GT(excess.of(Capacity::journal_bytes), 0U);
 }
 
 TEST_F(JournalQuota, AsManyEntriesAsThereIsMemoryForAndThenSlices) {
+    const Excess excess;
     world.set_journal_quota(~std::uint64_t{0});
     world.set_journal_most_entries(2);
     auto client = world.client();
@@ -191,6 +195,7 @@ TEST_F(JournalQuota, AsManyEntriesAsThereIsMemoryForAndThenSlices) {
     EXPECT_TRUE(std::holds_alternative<sync::OwedStatement>(owed[0]));
     EXPECT_TRUE(std::holds_alternative<sync::OwedStatement>(owed[1]));
     EXPECT_EQ(std::get<sync::OwedResync>(owed[2]), slice_with("rows", cql::encode_text("acme")));
+    EXPECT_GT(excess.of(Capacity::pending_entries), 0U);
 }
 
 TEST_F(JournalQuota, ABatchOwesTheSliceOfEachPartition) {

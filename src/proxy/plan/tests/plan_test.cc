@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "base/tests/excess.h"
 #include "cluster/schema_reader.h"
 #include "cluster/tests/support/lying_server.h"
 #include "cql/language/parser.h"
@@ -259,6 +260,15 @@ TEST_F(PlanTest, ATextThatComesBackIsParsedTwiceAndThenNoMore) {
         EXPECT_EQ(texts.plan(text, "", router_)->kind, Plan::Kind::write);
     }
     EXPECT_EQ(texts.size(), 1u) << "what never comes back pushes nothing out";
+}
+
+TEST_F(PlanTest, ATextThatLosesItsPlaceIsCounted) {
+    const Excess excess;
+    TextCache texts(1);
+    for (const auto* text : {"SELECT * FROM app.rows", "SELECT v FROM app.rows"}) {
+        for (int i = 0; i < 2; ++i) texts.plan(text, "", router_);
+    }
+    EXPECT_EQ(excess.of(Capacity::cached_texts), 1U);
 }
 
 TEST_F(PlanTest, ATextMeansWhatItsKeyspaceAndTheRouterSay) {

@@ -4,6 +4,7 @@
 
 #include <gtest/gtest.h>
 
+#include "base/tests/excess.h"
 #include "storage/whole_file.h"
 
 namespace penumbra::proxy {
@@ -70,6 +71,7 @@ TEST_F(PreparedStoreTest, APasswordThatAnEarlierReleaseStoredLeavesTheDisk) {
 }
 
 TEST_F(PreparedStoreTest, OfTooManyTheNewestAreKept) {
+    const Excess excess;
     const PreparedStore::Limits limits{.bytes = 4000, .waiting = 1000};
     {
         PreparedRegistry registry(1000);
@@ -84,6 +86,14 @@ TEST_F(PreparedStoreTest, OfTooManyTheNewestAreKept) {
     EXPECT_LT(store.loaded(), 200U);
     EXPECT_NE(registry.find(text("SELECT v FROM app.t WHERE k = 499", "")->id), nullptr);
     EXPECT_EQ(registry.find(text("SELECT v FROM app.t WHERE k = 0", "")->id), nullptr);
+    EXPECT_GT(excess.of(Capacity::prepared_statements), 0U);
+}
+
+TEST_F(PreparedStoreTest, AStatementThatLosesItsPlaceInMemoryIsCounted) {
+    const Excess excess;
+    PreparedRegistry registry(1);
+    for (const auto* statement : {"SELECT a FROM app.t", "SELECT b FROM app.t"}) registry.add(text(statement, ""));
+    EXPECT_EQ(excess.of(Capacity::prepared_statements), 1U);
 }
 
 TEST_F(PreparedStoreTest, ADamagedFileIsBegunAnew) {

@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include "base/tests/excess.h"
+
 namespace penumbra::proxy {
 namespace {
 
@@ -28,6 +30,7 @@ TEST(WriteSampler, SamplesFewWritesPastItsCapacity) {
 }
 
 TEST(WriteSampler, ANewKeyReplacesOnlyTheOldest) {
+    const Excess excess;
     set_capacities({.sampled_write_keys = 3});
     WriteSampler sampler;
     set_capacities({});
@@ -39,6 +42,7 @@ TEST(WriteSampler, ANewKeyReplacesOnlyTheOldest) {
     EXPECT_FALSE(sampler.is_due(1, now));
     EXPECT_FALSE(sampler.is_due(2, now));
     EXPECT_TRUE(sampler.is_due(0, now)) << "it was replaced, so it is new again";
+    EXPECT_GT(excess.of(Capacity::sampled_write_keys), 0U);
 }
 
 TEST(WriteSampler, NoKeyIsDueDuringAPause) {

@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "base/tests/excess.h"
 #include "cql/types/scalars.h"
 
 namespace penumbra::sync {
@@ -31,6 +32,7 @@ TEST_F(CellRemovalsTest, ARowIsDueAtItsEarliestTime) {
 }
 
 TEST_F(CellRemovalsTest, AScanIsDueWithTheFirstRowThatDoesNotFit) {
+    const Excess excess;
     for (const auto number : {1, 2, 40, 30}) removals.add_row(scope, table, row(number), number, number);
     EXPECT_FALSE(removals.take_scan(table, 29));
     EXPECT_TRUE(removals.take_scan(table, 30));
@@ -39,6 +41,7 @@ TEST_F(CellRemovalsTest, AScanIsDueWithTheFirstRowThatDoesNotFit) {
     removals.forget_if([](auto, const auto&) { return true; });
     removals.add_row(scope, table, row(3), 1, 1);
     EXPECT_EQ(removals.tables().at(0).scan, std::nullopt) << "forgotten rows make room";
+    EXPECT_GT(excess.of(Capacity::cell_removals), 0U);
 }
 
 TEST_F(CellRemovalsTest, RowsThatWaitForATtlLeaveRoomForTheOthers) {

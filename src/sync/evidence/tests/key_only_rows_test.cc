@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "base/tests/excess.h"
 #include "cql/types/scalars.h"
 #include "sync/tests/shapes.h"
 
@@ -33,6 +34,7 @@ class KeyOnlyRowsTest : public ::testing::Test {
 };
 
 TEST_F(KeyOnlyRowsTest, ATableIsUnlistedUntilAScanRecordsAllItsKeys) {
+    const Excess excess;
     EXPECT_EQ(rows.add(scope, *locks(), numbered(0, 4), 0), numbered(3, 1));
     rows.begin_listing(scope, name);
     EXPECT_EQ(rows.add(scope, *locks(), numbered(0, 4), 0), numbered(3, 1));
@@ -47,6 +49,7 @@ TEST_F(KeyOnlyRowsTest, ATableIsUnlistedUntilAScanRecordsAllItsKeys) {
     rows.note(scope, name, scan, {});
     EXPECT_FALSE(rows.is_unlisted(scope, name));
     EXPECT_EQ(rows.keys(scope, *locks(), routing::Side::source)[0], numbered(1, 3));
+    EXPECT_EQ(excess.of(Capacity::key_only_rows), 2U);
 }
 
 TEST_F(KeyOnlyRowsTest, ATableWithOtherKeyColumnsIsListedAgain) {

@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include "base/tests/excess.h"
+
 namespace penumbra::sync {
 namespace {
 
@@ -19,11 +21,13 @@ class RecentWritesTest : public ::testing::Test {
 };
 
 TEST_F(RecentWritesTest, ARingThatWrapsWithinTheWindowIsIncomplete) {
+    const Excess excess;
     write(9);
     EXPECT_FALSE(recent_.retain(routing::Side::target).is_complete);
     clock_.advance(Seconds(RecentWrites::kWindow + 1));
     recent_.mark_synced(routing::Side::target, clock_.now());
     EXPECT_TRUE(recent_.retain(routing::Side::target).is_complete);
+    EXPECT_EQ(excess.of(Capacity::recent_writes), 1U);
 }
 
 TEST_F(RecentWritesTest, RetainedWritesOutlastTheWritesOfAnOutage) {

@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include "base/tests/excess.h"
+
 namespace penumbra::sync {
 namespace {
 
@@ -94,6 +96,7 @@ TEST_F(TimestampFloorsTest, TheNextProcessRecallsTheLeadAndTheStrays) {
 }
 
 TEST_F(TimestampFloorsTest, StraysThatAreNotRecordedCountForEveryPartition) {
+    const Excess excess;
     using routing::Side;
     const auto observations = std::make_shared<Observations>();
     const auto first = std::make_unique<TimestampFloors>(observations);
@@ -104,6 +107,7 @@ TEST_F(TimestampFloorsTest, StraysThatAreNotRecordedCountForEveryPartition) {
     for (std::int64_t i = 0; i < 1000; ++i)
         ASSERT_TRUE(next->is_below_stray(Side::target, cql::Token(i), kNow + i - 1, kNow)) << i;
     EXPECT_FALSE(next->is_below_stray(Side::target, cql::Token(5000), kNow + 800, kNow));
+    EXPECT_EQ(excess.of(Capacity::recorded_strays), 744U);
 }
 
 }  // namespace

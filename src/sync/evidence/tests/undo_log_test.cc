@@ -3,6 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "base/tests/excess.h"
 #include "cluster/tests/support/loop.h"
 #include "storage/tests/temp_directory.h"
 
@@ -78,6 +79,7 @@ TEST_F(UndoLogTest, AbsencesMakeRoomUnlessConfirmedAndAreHiddenFromEarlierReleas
 }
 
 TEST_F(UndoLogTest, AFullLogRefusesAndLosesNothing) {
+    const Excess excess;
     open();
     ASSERT_TRUE(save(std::string(600'000, 'a')));
     EXPECT_FALSE(save("small", UndoLog::Need::optional));
@@ -85,6 +87,7 @@ TEST_F(UndoLogTest, AFullLogRefusesAndLosesNothing) {
     ASSERT_FALSE(refused);
     EXPECT_THAT(refused.error().what, ::testing::HasSubstr("undo.quota"));
     EXPECT_EQ(list().size(), 1U);
+    EXPECT_GT(excess.of(Capacity::undo_bytes), 0U);
 }
 
 TEST_F(UndoLogTest, ALargeRepairLeavesRoomForOtherMigrations) {
@@ -96,6 +99,7 @@ TEST_F(UndoLogTest, ALargeRepairLeavesRoomForOtherMigrations) {
 }
 
 TEST_F(UndoLogTest, AFullLogTakesExpiriesInPlaceOfTheOldestOnes) {
+    const Excess excess;
     open();
     ASSERT_TRUE(save(std::string(900'000, 'r')));
     for (const char row : std::string_view("abcde")) {
@@ -105,6 +109,7 @@ TEST_F(UndoLogTest, AFullLogTakesExpiriesInPlaceOfTheOldestOnes) {
     std::string kept;
     for (const auto& entry : list()) kept += entry.before_using.front();
     EXPECT_EQ(kept, "rcde");
+    EXPECT_EQ(excess.of(Capacity::undo_expiries), 2U);
 }
 
 TEST(UndoEntry, RestoresOnlyTheRemainingTtl) {

@@ -149,6 +149,17 @@ TEST_F(LeaseTest, TheMemberCopiesAndTheLeaderCountsIt) {
     EXPECT_TRUE(target.session.asked.empty());
 }
 
+TEST_F(LeaseTest, TheLeaderCopiesAloneWhileItsJournalHasGaps) {
+    loop.until([&] { return scan.lessor->members() == 1; });
+    auto work = testing::permissive_work();
+    work.has_gaps = [] { return true; };
+    copy.emplace(pair(), work, scan);
+    loop.on([&] { jobs.spawn(drive(copy->run(stop))); });
+    EXPECT_EQ(finish().rows, 100U);
+    EXPECT_EQ(target.rows.size(), 100U);
+    EXPECT_EQ(runner->rows(), 0U);
+}
+
 TEST_F(LeaseTest, TheLeaderRepairsWhatTheMemberFinds) {
     target.fill(1, 97);
     loop.until([&] { return scan.lessor->members() == 1; });

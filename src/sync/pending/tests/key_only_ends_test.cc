@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include "base/tests/excess.h"
+
 namespace penumbra::sync {
 namespace {
 
@@ -63,6 +65,7 @@ TEST_F(KeyOnlyEndsTest, RowsThatWereWrittenOtherwiseHaveNone) {
 }
 
 TEST_F(KeyOnlyEndsTest, RowsThatEndedMakeRoom) {
+    const Excess excess;
     for (const Byte clustering : {1, 2, 3}) ends_.add(row(1, clustering, 100 * clustering), kApplied, 10);
     EXPECT_TRUE(ends_.add(row(1, 4, 0), kApplied, 20)) << "it has no TTL to lose";
     EXPECT_FALSE(ends_.add(row(1, 4, 500), kApplied, 20));
@@ -71,6 +74,7 @@ TEST_F(KeyOnlyEndsTest, RowsThatEndedMakeRoom) {
     EXPECT_EQ(end_of(1, 4), 500);
     EXPECT_EQ(end_of(1, 1), 0);
     EXPECT_EQ(end_of(1, 2), 200);
+    EXPECT_EQ(excess.of(Capacity::row_marker_expiries), 2U);
 }
 
 TEST_F(KeyOnlyEndsTest, AnAppliedInsertIsUnsentUntilItsLatestFormIsSent) {

@@ -6,6 +6,7 @@
 #include <gtest/gtest.h>
 
 #include "base/capacities.h"
+#include "base/tests/excess.h"
 #include "cql/protocol/requests.h"
 #include "cql/types/scalars.h"
 #include "storage/whole_file.h"
@@ -156,6 +157,7 @@ TEST_F(PromotionTest, AResyncCoversOlderDeltasOfItsRowAcrossARestart) {
 }
 
 TEST_F(PromotionTest, RecordsOfABusyScopeStayBoundedAndNothingCountsTwice) {
+    const Excess excess;
     const auto handed_over_late = entry(1, "covered");
     for (int key = 1; key <= 5; ++key) begin_resync(key);
     append(entry(2, "later"));
@@ -167,6 +169,7 @@ TEST_F(PromotionTest, RecordsOfABusyScopeStayBoundedAndNothingCountsTwice) {
     ASSERT_TRUE(promote());
     EXPECT_THAT(applied, ElementsAre("later"));
     EXPECT_THAT(keys_at_risk(), ElementsAre("k=1"));
+    EXPECT_GT(excess.of(Capacity::coverage_records), 0U);
 }
 
 TEST_F(PromotionTest, AnInterruptedFailoverCountsNothingTwice) {

@@ -3,6 +3,7 @@
 
 #include <gtest/gtest.h>
 
+#include "base/tests/excess.h"
 #include "cql/protocol/requests.h"
 #include "cql/types/scalars.h"
 #include "sync/tests/accepted.h"
@@ -94,6 +95,16 @@ TEST_F(ReplayerBacklogTest, SpilledResyncsOfOneRowAreCoalesced) {
     owe(row(1));
     loop.until([this] { return paid(); });
     EXPECT_EQ(replayer->counts().resyncs, 2U) << "a later write has its own resync";
+}
+
+TEST_F(ReplayerBacklogTest, ResyncsThatAreNotRememberedStillEnd) {
+    const Excess excess;
+    for (std::size_t i = 0; i < kEntries; ++i) owe(row(i % 2));
+    await_appends();
+    set_capacities({.remembered_resyncs = 1});
+    replay_all();
+    set_capacities({});
+    EXPECT_GT(excess.of(Capacity::remembered_resyncs), 0U);
 }
 
 TEST_F(ReplayerBacklogTest, ASchemaChangeAwaitsTheOlderStatementsOfItsTable) {

@@ -3,6 +3,7 @@
 
 #include <gtest/gtest.h>
 
+#include "base/tests/excess.h"
 #include "cql/protocol/requests.h"
 #include "cql/protocol/responses.h"
 #include "cql/types/scalars.h"
@@ -105,6 +106,18 @@ TEST_F(ReplayerListTest, AtThatOfTheNewestOrderWhereNothingTells) {
     ASSERT_EQ(written_at.size(), 1U);
     EXPECT_GE(written_at[0], before);
     EXPECT_LE(written_at[0], Clock::system().wall_micros());
+}
+
+TEST_F(ReplayerListTest, WritesPastTheCapacityAreCounted) {
+    const Excess excess;
+    for (int i = 0; i < 2; ++i) owe({"app", "rows", kKey});
+    await_appends();
+    set_capacities({.list_writes = 1});
+    start();
+    loop.until([this] { return paid(); });
+    set_capacities({});
+    EXPECT_TRUE(has.list);
+    EXPECT_GT(excess.of(Capacity::list_writes), 0U);
 }
 
 /// A row that lost its last element on the primary, by `l = l - …`: there it has no tombstone.
