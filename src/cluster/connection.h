@@ -54,6 +54,7 @@ struct ConnectionOptions {
     bool is_for_client = false;    ///< `login` is an application's, so the node must check it
     /// The cluster's names for keyspaces; null if they are the applications'. Nothing above the connection sees them.
     cql::KeyspaceMapPtr keyspace_map = nullptr;
+    StopSignal* stop = nullptr;  ///< ends open() and greet(), which would wait for a silent node until their deadline
 };
 
 /// One connection to one node, shared by many clients' requests. Made by open(), which returns it ready for requests;

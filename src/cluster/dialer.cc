@@ -94,6 +94,7 @@ Task<void> Dialer::race(Dialer* self, std::shared_ptr<Race> race, Node to) {
 Task<Result<std::unique_ptr<Connection>>> Dialer::open(Node to, TopologyPtr member_of) {
     // Every server we meet speaks v4; what else it speaks it says in its SUPPORTED.
     ConnectionOptions options;
+    options.stop = &stop_;
     options.member_of = std::move(member_of);
     options.route = to.route;
     options.resolver = &resolver_;
@@ -169,6 +170,7 @@ Task<Result<std::unique_ptr<Connection>>> Dialer::connect_to_one_of(std::vector<
 
 Task<void> Dialer::measure_round_trip(Node node, cql::ProtocolVersion version) {
     ConnectionOptions options;
+    options.stop = &stop_;
     options.version = version;
     options.route = node.route;
     options.resolver = &resolver_;

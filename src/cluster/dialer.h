@@ -18,7 +18,7 @@ bool is_lasting(const Error& error);
 class Dialer {
   public:
     /// `gate` holds the attempts that have lost a race.
-    Dialer(const ClusterOptions& options, Resolver& resolver, Gate& gate, const StopSignal& stop)
+    Dialer(const ClusterOptions& options, Resolver& resolver, Gate& gate, StopSignal& stop)
         : options_(options), resolver_(resolver), gate_(gate), stop_(stop) {}
 
     /// Tries the contact points and the `known` nodes. Without those, it then tries the nodes from before the restart.
@@ -37,7 +37,7 @@ class Dialer {
     const ClusterOptions& options_;
     Resolver& resolver_;
     Gate& gate_;
-    const StopSignal& stop_;
+    StopSignal& stop_;
     Log log_{"cluster"};
 };
 

@@ -7,6 +7,7 @@
 #include "cluster/resolver.h"
 #include "cql/protocol/requests.h"
 #include "cql/types/type.h"
+#include "runtime/connect.h"
 
 // How a connection begins: OPTIONS, STARTUP, AUTH_RESPONSEs, USE (native_protocol_v5.spec 4.1 and 4.2).
 namespace penumbra::cluster {
@@ -36,10 +37,28 @@ Task<Result<std::unique_ptr<Stream>>> dial(Endpoint node, const ConnectionOption
         names = {route->address.host, route->server_name};
     }
     for (std::size_t i = 0;; ++i) {
-        const auto fd = co_await penumbra::connect(addresses[i], by, options->source_port);
+        const auto fd = co_await penumbra::connect(addresses[i], by, options->source_port, options->stop);
         if (fd) co_return std::make_unique<Stream>(fd.value(), addresses[i], options->tls, names);
         if (i + 1 == addresses.size() || by.passed(Shard::here().now())) co_return fail(fd.error());
     }
+}
+
+Task<void> run_step(Task<Status> step, Status* result, OneShot<Unit> ended) {
+    *result = co_await std::move(step);
+    ended.set(Unit{});
+}
+
+/// Runs a step of the handshake. ConnectionOptions::stop closes the connection, which fails the step.
+Task<Status> until_stopped(Connection* connection, Task<Status> step) {
+    Status result = ok();
+    const OneShot<Unit> wake;
+    Gate running;
+    running.spawn(run_step(std::move(step), &result, wake));
+    if (auto* stop = connection->options().stop) stop->on_request(wake);
+    co_await wake;
+    if (running.holders() > 0) connection->close({Errc::shutting_down, "stopping"});
+    co_await running.drained();
+    co_return result;
 }
 
 }  // namespace
@@ -48,7 +67,8 @@ Task<Result<std::unique_ptr<Connection>>> Connection::greet(Endpoint to, Connect
     AWAIT_VALUE(auto stream, dial(to, &options, by));
     auto connection = std::make_unique<Connection>(std::move(stream), options, nullptr);
     connection->stands_for(to);
-    auto started = co_await connection->start_up(by);
+    auto starting = until_stopped(connection.get(), connection->start_up(by));
+    auto started = co_await std::move(starting);
     if (!started) {
         Shard::here().dispose(std::move(connection));
         co_return fail(std::move(started).error());
@@ -59,7 +79,8 @@ Task<Result<std::unique_ptr<Connection>>> Connection::greet(Endpoint to, Connect
 Task<Result<std::unique_ptr<Connection>>> Connection::open(Endpoint to, ConnectionOptions options, Owner* owner,
                                                            Deadline by) {
     AWAIT_VALUE(auto connection, greet(to, std::move(options), by));
-    auto ready = co_await connection->enter(by);
+    auto entering = until_stopped(connection.get(), connection->enter(by));
+    auto ready = co_await std::move(entering);
     if (!ready) {
         Shard::here().dispose(std::move(connection));
         co_return fail(std::move(ready).error());

@@ -65,8 +65,9 @@ Nanos Pool::pause_after(unsigned failures) {
     return pause - Nanos(static_cast<Nanos::rep>(random() % (static_cast<std::uint64_t>(pause.count()) / 4 + 1)));
 }
 
-ConnectionOptions Pool::connection_options(const GroupKey& key, const Endpoint& node) const {
+ConnectionOptions Pool::connection_options(const GroupKey& key, const Endpoint& node) {
     ConnectionOptions options;
+    options.stop = &stop_;
     options.version = key.version;
     options.keyspace = key.keyspace;
     options.keyspace_map = options_.keyspace_map;

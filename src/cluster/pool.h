@@ -171,7 +171,7 @@ class Pool {
 
     // For NodeGroup and LoginAttempt:
     Gate& gate() { return gate_; }
-    ConnectionOptions connection_options(const GroupKey& key, const Endpoint& node) const;
+    ConnectionOptions connection_options(const GroupKey& key, const Endpoint& node);
     /// How many connections through a load balancer may miss this node before it counts as down.
     std::size_t misses_allowed(const Endpoint& node) const;
     const LoginPtr& service_login() const { return service_login_; }

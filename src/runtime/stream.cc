@@ -13,6 +13,7 @@
 
 #include "base/assert.h"
 #include "runtime/async.h"
+#include "runtime/connect.h"
 #include "runtime/tls_session.h"
 
 namespace penumbra {
@@ -422,11 +423,17 @@ namespace {
 /// Waits for a non-blocking connect to end.
 class Connecting final : public Watcher {
   public:
-    explicit Connecting(OneShot<Result<int>> done) : done_(std::move(done)) {}
-    void on_events(std::uint32_t) override { done_.set(0); }
+    explicit Connecting(OneShot<Unit> wake) : wake_(std::move(wake)) {}
+    void on_events(std::uint32_t) override {
+        has_ended_ |= !wake_.is_set();
+        wake_.set(Unit{});
+    }
+    /// Whether the connect ended before anything else set `wake`.
+    bool has_ended() const { return has_ended_; }
 
   private:
-    OneShot<Result<int>> done_;
+    OneShot<Unit> wake_;
+    bool has_ended_ = false;
 };
 
 }  // namespace
@@ -448,6 +455,10 @@ int bind_source(int fd, const Endpoint& to, std::uint16_t port) {
 }  // namespace
 
 Task<Result<int>> connect(Endpoint to, Deadline by, std::uint16_t source_port) {
+    return connect(to, by, source_port, nullptr);
+}
+
+Task<Result<int>> connect(Endpoint to, Deadline by, std::uint16_t source_port, StopSignal* stop) {
     const int fd = socket(to.raw()->sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (fd < 0) co_return fail(system_error("socket for", to_string(to), errno));
     if (source_port != 0 && bind_source(fd, to, source_port) != 0) {
@@ -463,17 +474,18 @@ Task<Result<int>> connect(Endpoint to, Deadline by, std::uint16_t source_port) {
                        error);
     }
     auto& shard = Shard::here();
-    const OneShot<Result<int>> done;
-    Connecting watcher(done);
+    const OneShot<Unit> wake;
+    Connecting watcher(wake);
     if (auto watched = shard.watch(fd, watcher); !watched) {
         ::close(fd);
         co_return fail(std::move(watched).error());
     }
-    const auto timer = shard.call_at(by.at, [done] { done.set(Error(Errc::timeout, "")); });
-    auto ended = co_await done;
+    const auto timer = shard.call_at(by.at, [wake] { wake.set(Unit{}); });
+    if (stop != nullptr) stop->on_request(wake);
+    co_await wake;
     shard.cancel(timer);
     shard.unwatch(fd, watcher);
-    if (!ended) {
+    if (!watcher.has_ended()) {
         ::close(fd);
         co_return fail(Errc::unavailable, fmt::format("cannot connect to {}: no response in time", to_string(to)));
     }

@@ -108,6 +108,25 @@ TEST_F(ClusterTest, ASilentNodeIsAnErrorByTheDeadline) {
     EXPECT_EQ(started.error().code, Errc::unavailable);
 }
 
+TEST_F(ClusterTest, AStopEndsTheHandshakesWithSilentNodes) {
+    options.pool.connect_timeout = 1h;
+    ASSERT_TRUE(start());
+    const auto accepted = [this] { return nodes[0]->accepted + nodes[1]->accepted; };
+    const auto before = accepted();
+    loop.on([this] {
+        for (auto& node : nodes) {
+            node->silent_at_startup = true;
+            node->hang_up_all();
+        }
+    });
+    loop.until([&] { return !cluster->is_connected() && accepted() >= before + nodes.size(); });
+    EXPECT_FALSE(execute("SELECT key FROM system.local"));
+    // The loop fails the test if the stop waits for connect_timeout.
+    loop.run_void([this] { return cluster->stop(); });
+    loop.turn();
+    loop.on([this] { cluster.reset(); });
+}
+
 TEST_F(ClusterTest, TheControlConnectionMovesToAnotherNode) {
     ASSERT_TRUE(start());
     const auto before = nodes[1]->system_reads;
