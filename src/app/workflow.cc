@@ -130,7 +130,8 @@ Task<Result<std::vector<std::string>>> Workflow::copy_schema(routing::Side to) {
 
 Task<Status> Workflow::alter_schema(routing::Side side, std::string statement) {
     const auto session = open_session(side, nullptr);
-    auto done = co_await schema::run_statement(session.get(), std::move(statement), context_.options.schema_timeout);
+    auto done = co_await schema::run_statement(session.get(), context_.cluster(side).topology(), std::move(statement),
+                                               context_.options.schema_timeout);
     co_return done;
 }
 

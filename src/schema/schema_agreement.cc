@@ -1,56 +1,28 @@
 #include "schema/schema_agreement.h"
 
-#include <array>
 #include <set>
-#include <string>
 #include <utility>
 #include <vector>
 
+#include "base/log.h"
 #include "cluster/clients.h"
 #include "runtime/async.h"
 #include "runtime/shard.h"
 
 namespace penumbra::schema {
 
-namespace {
-
-/// A node sends no event when it agrees.
-constexpr Nanos kPollInterval = Millis(50);
-
-Task<bool> nodes_agree(cluster::Session* session, Endpoint node, Deadline by) {
-    static constexpr std::array kTables{"local WHERE key='local'", "peers"};
-    std::set<cql::Uuid> versions;
-    for (const auto* table : kTables) {
-        const auto select = std::string("SELECT schema_version FROM system.") + table;
-        const auto rows = co_await cluster::read_on_node(session, node, select, by);
-        if (!rows) co_return false;
-        for (const auto row : rows.value()) {
-            if (const auto version = row.uuid("schema_version")) versions.insert(version.value());
-        }
-    }
-    co_return versions.size() <= 1;
-}
-
-}  // namespace
-
-Task<bool> await_agreement(cluster::Session* session, Endpoint node, Deadline by) {
-    for (;;) {
-        const bool agree = co_await nodes_agree(session, node, by);
-        if (agree || by.passed(Shard::here().clock().now())) co_return agree;
-        co_await sleep(kPollInterval);
-    }
-}
-
-Task<void> await_spread(cluster::Session* session, cluster::TopologyPtr topology) {
-    constexpr Nanos kPatience = Seconds(5);
+Task<bool> await_agreement(cluster::Session* session, cluster::TopologyPtr topology, Nanos patience) {
+    constexpr Nanos kPollInterval = Millis(50);  // A node sends no event when it agrees.
     constexpr Nanos kResponseTimeout = Seconds(1);
-    if (!topology) co_return;
+    if (!topology) co_return false;
     const auto& clock = Shard::here().clock();
     std::vector<Endpoint> nodes;
     for (const auto& node : topology->nodes) {
-        if (node.datacenter == topology->local_datacenter) nodes.push_back(node.endpoint);
+        if (node.datacenter == topology->local_datacenter || session->has_remote_writers())
+            nodes.push_back(node.endpoint);
     }
-    for (const auto by = Deadline::in(clock, kPatience); nodes.size() > 1 && !by.passed(clock.now());) {
+    const auto node_count = nodes.size();
+    for (const auto by = Deadline::in(clock, patience); nodes.size() > 1;) {
         std::vector<Task<Result<cql::Rows>>> reads;
         reads.reserve(nodes.size());
         for (const auto& node : nodes) {
@@ -67,10 +39,16 @@ Task<void> await_spread(cluster::Session* session, cluster::TopologyPtr topology
             if (const auto version = results[i].value()[0].uuid("schema_version")) versions.insert(version.value());
             responding.push_back(nodes[i]);
         }
-        if (versions.size() <= 1) co_return;
         nodes = std::move(responding);
+        if (versions.size() <= 1) break;
+        if (by.passed(clock.now())) {
+            Log("schema").warn("a schema change has not reached every node, so requests that depend on it may fail",
+                               {kv("name", topology->cluster_name), kv("schema_versions", versions.size())});
+            co_return false;
+        }
         co_await sleep(kPollInterval);
     }
+    co_return nodes.size() == node_count;
 }
 
 }  // namespace penumbra::schema

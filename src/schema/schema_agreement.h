@@ -3,17 +3,13 @@
 #include "base/clock.h"
 #include "cluster/session.h"
 #include "cluster/topology.h"
-#include "runtime/endpoint.h"
 #include "runtime/task.h"
 
 namespace penumbra::schema {
 
-/// Waits until `node` reports one schema version for itself and all peers. Returns false at the deadline.
-/// Ask the node that made the change: another one may still report that all agree on the old version.
-Task<bool> await_agreement(cluster::Session* session, Endpoint node, Deadline by);
-
-/// Waits a few seconds at most until the local nodes that respond have one schema version, each by its own account.
+/// Waits until the nodes that coordinate requests have one schema version, each by its own account. It does not wait
+/// for a node that is down, and warns if the others still differ after `patience`. Returns whether all nodes agree.
 /// Call it between a change and Cluster::schema_as_of(), which asks a node that may not have heard of the change.
-Task<void> await_spread(cluster::Session* session, cluster::TopologyPtr topology);
+Task<bool> await_agreement(cluster::Session* session, cluster::TopologyPtr topology, Nanos patience = Seconds(5));
 
 }  // namespace penumbra::schema

@@ -279,16 +279,15 @@ Task<void> SchemaCopy::make_all(routing::Side side, std::vector<std::string> sta
                                 Report* report) {
     auto options = context_.ddl[static_cast<std::size_t>(side)];
     options.tables = std::move(tables);
-    const auto& clock = Shard::here().clock();
     const std::string no_keyspace;
     std::optional<Endpoint> node;
     for (const auto& text : statements) {
         auto made = co_await make_there(&session(side), options, text, no_keyspace, context_.schema_timeout, &node);
         if (made.not_taken) node.reset();
-        // A node that is down never agrees, so after one timeout only the last statement waits.
+        // A silent node costs a timeout each time, so after the first one only the last statement waits.
         if (node && (report->nodes_agree || &text == &statements.back())) {
-            const auto by = Deadline::in(clock, context_.request_timeout);
-            report->nodes_agree = co_await await_agreement(&session(side), *node, by);
+            report->nodes_agree =
+                co_await await_agreement(&session(side), context_.cluster(side).topology(), context_.request_timeout);
         }
         // The options that a table can have depend on whether its keyspace got tablets.
         if (text.starts_with("CREATE KEYSPACE")) {

@@ -11,7 +11,6 @@
 #include "cql/language/parser.h"
 #include "routing/own_tables.h"
 #include "schema/column_drop.h"
-#include "schema/default_ttl_changes.h"
 #include "schema/schema_agreement.h"
 #include "schema/schema_there.h"
 
@@ -313,17 +312,12 @@ Task<MadeThere> SchemaKeeper::make_unless_shared(Side to, std::string text, std:
     if (to == Side::target) why = co_await removal_refusal(context_.check_removal, &*statement, keyspace);
     MadeThere made;
     if (why && why.value().empty()) {
-        constexpr Nanos kAgreementTimeout = Seconds(5);
         std::optional<Endpoint> node;
         made = co_await make_there(&session(to), context_.ddl[static_cast<std::size_t>(to)], std::move(text), keyspace,
                                    context_.schema_timeout, &node);
-        // Writes go to every node once the change has ended, and one that lacks it would apply the former default TTL.
-        const auto object = object_of(*statement, keyspace);
-        const auto ttl_change = DefaultTtlChanges(*context_.owed_schema).of(to, object.keyspace, object.name);
-        if (made.is_made() && node && ttl_change != DefaultTtlChanges::State::none)
-            co_await await_agreement(&session(to), *node, Deadline::in(Shard::here().clock(), kAgreementTimeout));
         // The next pending change depends on this one: a CREATE is not sent while the schema shows the dropped table.
-        if (made.is_made()) co_await await_spread(&session(to), context_.cluster(to).topology());
+        // So do writes: a node that lacks the change would apply the former default TTL.
+        if (made.is_made()) co_await await_agreement(&session(to), context_.cluster(to).topology());
         co_return made;
     }
     made.not_taken = !why;

@@ -94,15 +94,12 @@ Task<Result<bool>> enforces_tablets(cluster::Session* session, Deadline by) {
     co_return is_enforced;
 }
 
-Task<Status> run_statement(cluster::Session* session, std::string text, Nanos timeout) {
-    constexpr Nanos kAgreementPatience = Seconds(5);
-    const auto& clock = Shard::here().clock();
-    std::optional<Endpoint> node;
+Task<Status> run_statement(cluster::Session* session, cluster::TopologyPtr topology, std::string text, Nanos timeout) {
     const std::string no_keyspace;
-    const auto reply = co_await send_change(session, &node, std::move(text), no_keyspace, Deadline::in(clock, timeout));
+    const auto by = Deadline::in(Shard::here().clock(), timeout);
+    const auto reply = co_await send_change(session, nullptr, std::move(text), no_keyspace, by);
     if (!cluster::is_result(reply)) co_return fail(Errc::conflict, cluster::error_text(reply));
-    // A node that is down never agrees. It gets the schema when it returns.
-    co_await await_agreement(session, *node, Deadline::in(clock, kAgreementPatience));
+    co_await await_agreement(session, std::move(topology));
     co_return ok();
 }
 

@@ -4,6 +4,7 @@
 #include <string>
 
 #include "cluster/session.h"
+#include "cluster/topology.h"
 #include "cql/ddl/translate.h"
 #include "cql/protocol/error_message.h"
 #include "runtime/task.h"
@@ -39,7 +40,7 @@ Task<MadeThere> make_there(cluster::Session* there, cql::ddl::Options options, s
                            Nanos timeout, std::optional<Endpoint>* node = nullptr);
 
 /// Runs a statement as it is written, and waits a few seconds at most until the nodes agree.
-Task<Status> run_statement(cluster::Session* session, std::string text, Nanos timeout);
+Task<Status> run_statement(cluster::Session* session, cluster::TopologyPtr topology, std::string text, Nanos timeout);
 
 /// Whether the cluster refuses keyspaces without tablets. It requires SELECT on system.config. make_there() does not:
 /// it learns the same from the refusal.

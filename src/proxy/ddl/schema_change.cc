@@ -363,7 +363,7 @@ Task<std::optional<Bytes>> Work::await_fleet(const Work* work) {
 }
 
 Task<Result<cql::SchemaPtr>> Work::see_schema(const Work* work, routing::Side side, Deadline by) {
-    co_await schema::await_spread(&work->shard->session(side), work->cluster(side).topology());
+    co_await schema::await_agreement(&work->shard->session(side), work->cluster(side).topology());
     auto seen = co_await work->cluster(side).schema_as_of(Shard::here().clock().now(), by);
     co_return seen;
 }
