@@ -106,7 +106,7 @@ control::ClusterStatus LiveClusterView::status() const {
         for (const auto& one : cluster_.pool().nodes_down()) status.down.push_back({to_string(one.node), one.why});
         // Open connections outlive a password, so the nodes alone would not show a refused login.
         if (status.down.empty() && !cluster_.is_connected() && !cluster_.why_not_connected().empty())
-            status.down.push_back({"control connection", cluster_.why_not_connected()});
+            status.down.push_back({"control connection", cluster_.why_not_connected(), true});
     } else {
         for (const auto& contact : cluster_.options().contact_points)
             status.down.push_back({fmt::format("{}:{}", contact.host, contact.port), cluster_.why_not_connected()});

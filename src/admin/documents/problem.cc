@@ -13,6 +13,8 @@ std::string remedy_of(const control::GateResult& closed, const control::ChangeRe
     // Roles go to the target unless the operator says otherwise. That would bring back what the target has revoked.
     const auto* const to = routing::primary_of(change.to) == routing::Side::source ? " --to source" : "";
     switch (closed.remedy) {
+        case control::Remedy::in_detail:
+            return {};
         case control::Remedy::await_job:
             return fmt::format("penumbra job watch {}", migration);
         case control::Remedy::copy:
@@ -42,8 +44,6 @@ std::string remedy_of(const control::GateResult& closed, const control::ChangeRe
         case MoveGate::schemas_agree:
             return "`penumbra schema diff` shows the differences, and `penumbra schema copy` creates what is missing";
         case MoveGate::clocks_agree:
-            // The detail has the remedy for those.
-            if (closed.detail.starts_with("cells from the future")) return {};
             return "synchronise the clocks of the clusters and of this machine (chrony, NTP)";
         case MoveGate::copied:
             return fmt::format("penumbra copy {}", migration);

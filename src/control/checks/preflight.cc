@@ -242,8 +242,8 @@ Task<std::vector<Finding>> Preflight::advise_on_clusters() {
         const auto& cluster = side == routing::Side::source ? surroundings_.source : surroundings_.target;
         auto status = cluster.status();
         if (!status.topology || !cluster.is_up()) continue;
-        // The control connection has no address here, and the cluster's own line reports it.
-        std::erase_if(status.down, [](const auto& one) { return one.node.find(':') == std::string::npos; });
+        // The cluster's own line reports the control connection.
+        std::erase_if(status.down, [](const auto& one) { return one.is_control_connection; });
         advise(fmt::format("{}_nodes", routing::to_string(side)), node_advice(side, *status.topology, status.down));
     }
     const auto source = surroundings_.source.schema();

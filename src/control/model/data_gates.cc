@@ -102,7 +102,8 @@ GateResult future_cells_gate(const Tables& tables, const Tables& conditional, co
             fmt::format("cells from the future are in {}, and applications send conditional writes there. On the {} "
                         "these would report [applied] and change nothing. Switch after that time, or delete those "
                         "cells USING TIMESTAMP of their WRITETIME and run `penumbra verify`",
-                        first_items(closing), routing::to_string(new_primary))};
+                        first_items(closing), routing::to_string(new_primary)),
+            Remedy::in_detail};
     }
     if (others.empty()) return {MoveGate::clocks_agree, true, {}};
     return {MoveGate::clocks_agree, true,

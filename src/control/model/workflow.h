@@ -71,6 +71,7 @@ std::vector<MoveGate> gates_of(const Move& move);
 /// What opens a gate that has several remedies.
 enum class Remedy : std::uint8_t {
     usual,
+    in_detail,  ///< GateResult::detail names it
     await_job,
     copy,
     repair,

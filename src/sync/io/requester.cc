@@ -10,10 +10,10 @@
 
 namespace penumbra::sync {
 
-constexpr std::string_view kExpiredHold = "the clusters did not respond within background.max-hold";
-
 namespace {
 
+/// The Error::detail of an Errc::overloaded.
+constexpr std::int32_t kExpiredHold = 1;
 constexpr Nanos kLongestPause = Seconds(5);
 /// For the smallest question there is.
 constexpr Nanos kProbe = Seconds(2);
@@ -78,7 +78,7 @@ bool replicas_fail(const Error& error) {
 }
 
 bool is_expired_hold(const Error& error) {
-    return error.code == Errc::overloaded && error.what.ends_with(kExpiredHold);
+    return error.code == Errc::overloaded && error.detail == kExpiredHold;
 }
 
 bool is_late(const Error& error) {
@@ -174,7 +174,8 @@ void Requester::release(std::uint64_t rows) {
 Result<cql::Rows> Requester::received(Result<cql::Rows> rows) {
     if (!rows) return rows;
     for (const auto& budget : options_.budgets) budget->count(side_, rows.value().size(), rows.value().byte_count());
-    if (options_.hold && options_.hold->is_expired()) return fail(Errc::overloaded, std::string(kExpiredHold));
+    if (options_.hold && options_.hold->is_expired())
+        return fail(Errc::overloaded, "the clusters did not respond within background.max-hold", kExpiredHold);
     return rows;
 }
 
