@@ -80,6 +80,8 @@ void ClientRequest::plan(const routing::RouterPtr& router, TextCache& texts) {
     for (auto& piece : pieces) {
         if (piece.prepared) {
             piece.plan = Statements::plan_of(*piece.prepared, router);
+            // Cassandra logs an error if an unqualified statement runs outside the keyspace of its PREPARE.
+            traits.needs_keyspace |= piece.plan->needs_keyspace && piece.prepared->text->keyspace == keyspace;
         } else {
             if (!piece.plan || piece.plan->router != router) {
                 piece.plan = piece.evaluated ? make_plan(cql::parse(piece.text), keyspace, router)

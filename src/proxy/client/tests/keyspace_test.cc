@@ -63,6 +63,16 @@ class KeyspaceTest : public ::testing::Test {
     World world{10s, 1s};
 };
 
+TEST_F(KeyspaceTest, AnUnqualifiedStatementIsExecutedInTheKeyspaceOfItsPrepare) {
+    constexpr auto* kInsert = "INSERT INTO rows (tenant, id, v) VALUES ('acme', 1, 'x')";
+    auto client = world.client();
+    EXPECT_TRUE(Client::is_result(execute(*client, kInsert, "app", "app")));
+    for (auto* server : {world.source.get(), world.target.get()}) {
+        ASSERT_FALSE(server->requests(Opcode::execute).empty()) << server->name();
+        EXPECT_EQ(server->requests(Opcode::execute).back().keyspace, "app") << server->name();
+    }
+}
+
 TEST_F(KeyspaceTest, ATruncateIsOfTheTableThatWasPrepared) {
     auto client = world.client();
     EXPECT_TRUE(Client::is_result(execute(*client, kTruncate, "app", "other")));
