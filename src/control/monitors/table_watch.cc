@@ -142,8 +142,13 @@ void TableWatch::end_proofs(const TableName& name, const TableRecord& before, co
     // A new table with a pending change came through the proxy, and its writes are pending behind that change.
     if (before.identity[at].empty() && is_pending_(changed, name)) return;
     const auto* what = before.identity[at].empty() ? "created" : after.identity[at].empty() ? "dropped" : "changed";
-    const auto why = fmt::format("{}.{} was {} on the {} without the other cluster", name.first, name.second, what,
-                                 routing::to_string(changed));
+    const auto other = routing::other(changed);
+    const bool follows_other =
+        is_pending_(changed, name) ||
+        (before.identity[at].empty() && !before.identity[static_cast<std::size_t>(other)].empty());
+    const auto* when = follows_other ? "later than on" : is_pending_(other, name) ? "earlier than on" : "without";
+    const auto why = fmt::format("{}.{} was {} on the {} {} the other cluster", name.first, name.second, what,
+                                 routing::to_string(changed), when);
     for (const auto& [id, migration] : book_.all()) {
         const auto* table = table_on(routing::primary_of(migration.phase), schemas_, name);
         if (!routing::is_shadowed(migration.phase) || table == nullptr || !migration.scope.names(*table)) continue;

@@ -264,6 +264,27 @@ TEST(VerifiedNow, WhatHappensToATableVoidsWhoseItIs) {
     });
 }
 
+TEST(VerifiedNow, APendingSchemaChangeIsNotReportedAsADirectOne) {
+    in_world([](World& w) -> Task<void> {
+        auto acme = co_await w.create("acme", "acme-id");
+        EXPECT_TRUE(acme);
+        auto ready = co_await w.take_to("acme", Phase::shadow_sync);
+        EXPECT_TRUE(ready);
+        auto verified = co_await w.finish_job("acme", JobKind::verify);
+        EXPECT_TRUE(verified);
+        schema::OwedSchemaChange drop;
+        drop.statement = "DROP TABLE shop.orders";
+        drop.state = schema::OwedSchemaChange::State::owed;
+        auto& pending = *w.coordinator->surroundings().pending_ddl;
+        drop = co_await pending.begin(drop);
+        co_await pending.update(drop);
+        w.target.tables = testing::with_new_table_id(*w.target.tables, "orders");
+        co_await w.coordinator->on_schema();
+        EXPECT_EQ(w.migration("acme").verify.outdated,
+                  "shop.orders was changed on the target later than on the other cluster");
+    });
+}
+
 TEST(DiskRoom, IsKeptGivenUpOnceAndTakenBack) {
     const TempDirectory directory;
     storage::DiskRoom room(directory.path());
