@@ -24,7 +24,7 @@ class SchemaCopy {
     struct Difference {
         routing::Side from = routing::Side::source;  ///< the cluster that has it as it should be
         std::vector<std::string> problems;           ///< what gates would say of a migration of everything
-        std::vector<std::string> surplus;            ///< tables that only the other one has; no harm
+        std::vector<std::string> surplus;            ///< tables that only the other one has
         std::vector<std::string> not_carried;        ///< see Report
     };
     struct Report {

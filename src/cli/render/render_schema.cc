@@ -71,8 +71,12 @@ std::string render_schema_diff(const json::value& document) {
             "The {} differs from the {}:\n{}`penumbra schema copy --dry-run` shows the statements that fix it.\n",
             text(document, "to"), text(document, "from"), lines(differences, "  "));
     }
-    if (!surplus.empty())
-        out += fmt::format("Only on the {}, which does no harm:\n{}", text(document, "to"), lines(surplus, "  "));
+    if (!surplus.empty()) out += fmt::format("Only on the {}:\n{}", text(document, "to"), lines(surplus, "  "));
+    if (!surplus.empty() && text(document, "to") == "target") {
+        out +=
+            "Penumbra does not serve a table that was created directly on the target. If it is yours, save its rows, "
+            "drop it there, and create it through the proxy.\n";
+    }
     return out + not_carried(document);
 }
 

@@ -317,6 +317,37 @@ TEST(Ownership, AnotherTeamsTablesStayWhereTheyAre) {
     });
 }
 
+TEST(Ownership, ATableMadeDirectlyAfterAFailoverIsRefusedWithItsRemedy) {
+    for (const auto& features : {Words{}, Words{"fleet"}}) {
+        Scenario::play(features, [](Scenario& scenario) {
+            constexpr auto kRemedy = "drop it there, and create it through the proxy";
+            auto& world = scenario.world();
+            auto& target = world.site(Side::target);
+            succeed(world, {"run", "--all", "--create", "--purpose", "standby"});
+            scenario.set_links(Side::source, network::cut);
+            std::this_thread::sleep_for(Seconds(15));
+            succeed(world, {"failover", "--all", "--to", "target"});
+            target.execute(kLedger);
+            target.execute("CREATE TABLE shop.wages (id int PRIMARY KEY)");
+            std::this_thread::sleep_for(Seconds(10));
+            for (const auto& proxy : world.deployment.contact_points())
+                EXPECT_THAT(answer_at({proxy}, ledger_entry("acme", 1)), HasSubstr(kRemedy));
+
+            target.execute("DROP TABLE shop.ledger");
+            std::this_thread::sleep_for(Seconds(5));
+            EXPECT_EQ(answer_to(world, kLedger), "");
+            std::this_thread::sleep_for(Seconds(5));
+            EXPECT_EQ(answer_to(world, ledger_entry("acme", 1)), "");
+            scenario.set_links(Side::source, network::open);
+            std::this_thread::sleep_for(Seconds(30));
+            await_in_step(scenario, "everyone");
+            EXPECT_EQ(stored_on(world, Side::source, ledger_of("acme")), "(1)");
+            EXPECT_THAT(world.command({"schema", "diff"}).output,
+                        testing::AllOf(HasSubstr("shop.wages"), HasSubstr(kRemedy)));
+        });
+    }
+}
+
 TEST(Ownership, ALaterTableOfTheSourceDoesNotTakeOneOfTheTarget) {
     Scenario::play({}, [](Scenario& scenario) {
         auto& world = scenario.world();
