@@ -3,6 +3,7 @@
 #include <functional>
 #include <utility>
 
+#include "base/inject.h"
 #include "control/model/verify_plan.h"
 
 namespace penumbra::control {
@@ -36,15 +37,14 @@ void StateWatch::see_copied() {
     if (options_.copied) options_.copied(std::move(now));
 }
 
-bool StateWatch::may_answer_reads(const Migration& migration) const {
-    const auto state = health_.sync_of(migration);
+bool StateWatch::may_answer_reads(const Migration& migration, SyncState state) const {
     // The proxy itself waits for the pending writes of a shadow that is behind.
     return (state == SyncState::in_step || state == SyncState::behind) &&
            restarts_.is_checked(routing::other(routing::primary_of(migration.phase)));
 }
 
 void StateWatch::see_proof(const Migration& migration) {
-    surroundings_.whole_shadows->set(migration.id, may_answer_reads(migration));
+    surroundings_.whole_shadows->set(migration.id, may_answer_reads(migration, health_.sync_of(migration)));
 }
 
 void StateWatch::see_losses(const Migration& migration) {
@@ -64,10 +64,27 @@ Task<void> StateWatch::see_returned_nodes() {
     }
 }
 
+bool StateWatch::end_failovers() {
+    // The views that a failover has found unbuilt stay closed only while it lasts.
+    if (!book_.service.unready.empty() || INJECT("control.keep_failover")) return false;
+    bool has_ended = false;
+    for (const auto& [id, migration] : book_.all()) {
+        if (!migration.sync.failed_over_at || migration.sync.is_promoting || !has_standby_target(migration)) continue;
+        const auto health = health_.of(migration);
+        if (!health.is_served || health.sync != SyncState::in_step || health.is_in_doubt ||
+            !health.failover->is_ready() || !restarts_.is_checked(routing::Side::target))
+            continue;
+        log_.info("the target is a standby again after a failover", {kv("migration", migration.name)});
+        book_.note(id, event::FailoverEnded{});
+        has_ended = true;
+    }
+    return has_ended;
+}
+
 void StateWatch::see_proofs() {
     std::set<ScopeId> whole;
     for (const auto& [id, migration] : book_.all()) {
-        if (may_answer_reads(migration)) whole.insert(whole.end(), id);
+        if (may_answer_reads(migration, health_.sample(migration))) whole.insert(whole.end(), id);
     }
     surroundings_.whole_shadows->set(std::move(whole));
 }

@@ -20,7 +20,7 @@ namespace penumbra::control {
 class StateWatch {
   public:
     StateWatch(const CoordinatorOptions& options, const Surroundings& surroundings, Book& book, RestartWatch& restarts,
-               const HealthMonitor& health)
+               HealthMonitor& health)
         : options_(options), surroundings_(surroundings), book_(book), restarts_(restarts), health_(health) {}
 
     Task<void> see_disk();
@@ -31,7 +31,10 @@ class StateWatch {
     void see_lost_ttls();
     void see_journal_demand();
     void see_copied();
-    /// Tells the proxy which shadows may answer reads.
+    /// Ends the failover of each standby whose primary is the source, once the target is ready again. Returns whether
+    /// the routes have changed.
+    bool end_failovers();
+    /// Tells the proxy which shadows may answer reads, and samples whether they are ready.
     void see_proofs();
     void see_proof(const Migration& migration);
     /// Tells the sync::LossGuard which rows the primary may have lost.
@@ -50,12 +53,12 @@ class StateWatch {
     std::optional<double> covers_seconds() const;
 
   private:
-    bool may_answer_reads(const Migration& migration) const;
+    bool may_answer_reads(const Migration& migration, SyncState state) const;
     const CoordinatorOptions& options_;
     const Surroundings& surroundings_;
     Book& book_;
     RestartWatch& restarts_;
-    const HealthMonitor& health_;
+    HealthMonitor& health_;
     Log log_{"control"};
     storage::DiskRoom::Look disk_;
     PendingWatch pending_watch_;

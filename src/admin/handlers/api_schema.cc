@@ -4,6 +4,8 @@
 
 #include "admin/documents/json.h"
 #include "admin/handlers/api.h"
+#include "control/checks/cluster_advice.h"
+#include "control/model/ownership.h"
 #include "cql/names/renamed_text.h"
 
 namespace penumbra::admin {
@@ -59,7 +61,13 @@ http::Response Api::schema_changes() const {
 }
 
 Task<Result<http::Response>> Api::schema_diff() {
-    AWAIT_VALUE(const auto found, options_.schema_copy->diff());
+    AWAIT_VALUE(auto found, options_.schema_copy->diff());
+    const auto& with = coordinator_.surroundings();
+    std::set<std::string> keyspaces;
+    for (const auto& [keyspace, table] : control::user_tables(with.schemas())) keyspaces.insert(keyspace);
+    for (auto& text :
+         control::fewer_replicas(with.cluster(found.from), with.cluster(routing::other(found.from)), keyspaces))
+        found.not_carried.push_back(std::move(text));
     json::object out;
     out["from"] = routing::to_string(found.from);
     out["to"] = routing::to_string(routing::other(found.from));

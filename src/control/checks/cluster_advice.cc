@@ -6,6 +6,9 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "base/plural.h"
+#include "control/model/replica_counts.h"
+
 namespace penumbra::control {
 
 namespace {
@@ -15,6 +18,14 @@ std::string first_names(std::vector<std::string> names, std::string_view separat
     const auto more = names.size() - std::min(names.size(), kNamed);
     names.resize(names.size() - more);
     return fmt::format("{}{}", fmt::join(names, separator), more == 0 ? "" : fmt::format(" and {} more", more));
+}
+
+/// 0 if the number is not known.
+std::int64_t replicas_in(const cql::Schema& schema, const std::string& keyspace, const std::string& datacenter) {
+    const auto found = schema.keyspaces().find(keyspace);
+    if (found == schema.keyspaces().end()) return 0;
+    auto counts = replica_counts(found->second);
+    return counts.contains(datacenter) ? counts[datacenter] : counts["replication_factor"];
 }
 
 }  // namespace
@@ -81,6 +92,24 @@ std::vector<std::string> target_advice(const cql::Schema& source, const std::vec
             first_names(tables), *shared.begin()));
     }
     return advice;
+}
+
+std::vector<std::string> fewer_replicas(const ClusterView& primary, const ClusterView& shadow,
+                                        const std::set<std::string>& keyspaces) {
+    std::vector<std::string> texts;
+    const auto on_primary = primary.schema();
+    const auto on_shadow = shadow.schema();
+    if (!on_primary || !on_shadow) return texts;
+    const auto primary_datacenter = primary.status().local_datacenter;
+    const auto shadow_datacenter = shadow.status().local_datacenter;
+    for (const auto& keyspace : keyspaces) {
+        const auto wanted = replicas_in(*on_primary, keyspace, primary_datacenter);
+        const auto count = replicas_in(*on_shadow, keyspace, shadow_datacenter);
+        if (count == 0 || count >= wanted) continue;
+        texts.push_back(fmt::format("keyspace {} has {} instead of {}, so it survives the loss of fewer nodes",
+                                    keyspace, plural(static_cast<std::uint64_t>(count), "replica"), wanted));
+    }
+    return texts;
 }
 
 }  // namespace penumbra::control

@@ -100,14 +100,16 @@ FailoverOutlook HealthMonitor::outlook_of(const Migration& migration, const Heal
     return outlook;
 }
 
-void HealthMonitor::sample_outlooks() {
-    std::map<routing::ScopeId, Spell> spells;
-    for (const auto& [id, migration] : book_.all()) {
-        if (!routing::is_shadowed(migration.phase)) continue;
-        const auto outlook = outlook_of(migration, health_of(migration, facts_of(migration)));
-        spells[id] = {routing::other(routing::primary_of(migration.phase)), outlook.is_ready(), outlook.since};
+SyncState HealthMonitor::sample(const Migration& migration) {
+    const auto health = health_of(migration, facts_of(migration));
+    if (routing::is_shadowed(migration.phase)) {
+        const auto outlook = outlook_of(migration, health);
+        spells_[migration.id] = {routing::other(routing::primary_of(migration.phase)), outlook.is_ready(),
+                                 outlook.since};
+    } else {
+        spells_.erase(migration.id);
     }
-    spells_ = std::move(spells);
+    return health.sync;
 }
 
 Task<void> HealthMonitor::poll() {
@@ -117,7 +119,6 @@ Task<void> HealthMonitor::poll() {
         sampled_at_ = Shard::here().now();
         history_.push_back(failures_);
         if (history_.size() > kSamples) history_.pop_front();
-        sample_outlooks();
     }
     failures_ = co_await with_.data_plane.failures();
 }

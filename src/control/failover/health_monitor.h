@@ -37,8 +37,10 @@ class HealthMonitor {
     Health of(const Migration& migration) const;
     /// Health::sync alone, without the search through the rollouts.
     SyncState sync_of(const Migration& migration) const { return health_of(migration, facts_of(migration)).sync; }
+    /// As sync_of(). It also notes whether the shadow is ready, for FailoverOutlook::since.
+    SyncState sample(const Migration& migration);
     ClusterState state_of(routing::Side side) const;
-    /// Samples the clients' errors, and whether each shadow is ready.
+    /// Samples the clients' errors.
     Task<void> poll();
     void collect(metrics::MetricWriter& out) const;
 
@@ -53,7 +55,6 @@ class HealthMonitor {
 
     HealthFacts facts_of(const Migration& migration) const;
     FailoverOutlook outlook_of(const Migration& migration, const Health& health) const;
-    void sample_outlooks();
     /// As state_of(), without a pass over all migrations.
     ClusterState observed(routing::Side side) const;
 

@@ -58,10 +58,10 @@ class Assessment {
   private:
     ClusterState state_of(routing::Side side) const { return facts_.clusters[static_cast<std::size_t>(side)]; }
     std::uint64_t rejected() const { return facts_.pending[0].set_aside + facts_.pending[1].set_aside; }
-    /// A standby stays with the primary that an operator has chosen. After a failover it is advised to go back.
+    /// A standby stays with the primary that an operator has chosen. After a failover to the target it goes back.
     bool is_standing_by() const {
         return migration_.purpose == Purpose::standby && routing::waits_for_shadow(migration_.phase) &&
-               !sync_.failed_over_at;
+               (!sync_.failed_over_at || has_standby_target(migration_));
     }
     static std::optional<WallMicros> retry_time(const auto& job, WallMicros pause = kRetryAfter) {
         return job.was_stopped() ? std::nullopt : std::optional(job.finished_at.value_or(0) + pause);
@@ -76,6 +76,7 @@ class Assessment {
     }
     void advise_verify(std::string_view action, std::string flags) {
         // Penumbra's own verify waits for the replay, or for other verifies. An operator's would compete with both.
+        // The pause after a failed one is different: waiting removes no cause, and the command shows it.
         if (health_.starts_next_job) {
             health_.next_action = "wait";
             health_.next_command = health_.pending > 0 ? "penumbra journal status" : "penumbra jobs";

@@ -100,7 +100,7 @@ struct SyncRecord {
     Doubts doubts = {};       ///< every other row is proven equal
     std::optional<FullVerify> full_verify = std::nullopt;
     bool verifies_doubts_only = false;                        ///< true of the last verify
-    std::optional<WallMicros> failed_over_at = std::nullopt;  ///< until the next ordinary change of phase
+    std::optional<WallMicros> failed_over_at = std::nullopt;  ///< until a change of phase, or FailoverEnded
     bool is_promoting = false;  ///< in a fleet: a failover has not applied all pending writes to the new primary yet
     WallMicros cleaned_at = 0;  ///< see routing::MigrationRoute
     /// Since when the shadow and the journal have every acknowledged write. Without it the shadow is not whole.
@@ -169,6 +169,11 @@ struct Migration {
     /// Of a migration of whole tables: the migrations of named tenants that were complete when it got its scope.
     std::set<routing::ScopeId> follows = {};
 };
+
+/// Whether it is a standby whose primary is the source. It requires no way back after a failover.
+inline bool has_standby_target(const Migration& migration) {
+    return migration.purpose == Purpose::standby && migration.phase == routing::Phase::shadow_sync;
+}
 
 /// What a cell gets for a write time where the cluster does not tell (see sync::Pair): one second before shadowing
 /// began. Clients' writes since then carry later timestamps and win, whatever the copy writes after them; the second is

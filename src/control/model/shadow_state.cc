@@ -102,6 +102,8 @@ class Transition {
         if (promotion.has_gaps) doubt_both("token range resyncs were pending at a failover");
     }
 
+    void operator()(const event::FailoverEnded& /*end*/) { sync_.failed_over_at.reset(); }
+
     void operator()(const event::CopyBegan& job) {
         copy_ = {CopyState::running, job.rows, std::nullopt};
         // The counts of unknown outcomes end with the process or the job that had them.

@@ -46,6 +46,9 @@ struct PromotionEnded {
     bool has_gaps = false;
 };
 
+/// The lost cluster is a ready shadow again, and the migration stays with its new primary.
+struct FailoverEnded {};
+
 struct CopyBegan {
     std::uint64_t rows = 0;  ///< of the checkpoint that it resumes
     bool resumes = false;
@@ -148,7 +151,7 @@ using Event = std::variant<event::PhaseChanged, event::HoldMeasured, event::Fail
                            event::CopyBegan, event::CopyEnded, event::VerifyBegan, event::VerifyEnded,
                            event::DifferencesSeen, event::ReplicasLackRows, event::TableChanged, event::WriterDied,
                            event::JournalLost, event::WritesLost, event::ClusterRestarted, event::ClusterRebuilt,
-                           event::StateRestored, event::PhaseConfirmed, event::PurposeChanged>;
+                           event::StateRestored, event::PhaseConfirmed, event::PurposeChanged, event::FailoverEnded>;
 
 /// The only function that changes a migration's phase, its records of jobs, or its SyncRecord.
 void apply(Migration& migration, const Event& event, WallMicros now);

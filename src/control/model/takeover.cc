@@ -72,6 +72,8 @@ std::string why_not_armed(const Migration& migration, const Health& health, bool
     if (policy.after == Nanos(0)) return "the setting failover.after is 0s";
     if (!routing::is_shadowed(migration.phase) || !routing::waits_for_shadow(migration.phase))
         return "it requires the phase shadow_sync or target_primary";
+    if (migration.sync.failed_over_at && has_standby_target(migration))
+        return "it has failed over, and the target is not ready and in step yet";
     if (migration.sync.failed_over_at) return "it has failed over, and no operator has switched it since";
     if (!is_shadow_up) return fmt::format("the {} is not up", shadow);
     if (health.sync == SyncState::not_copied) return fmt::format("the {} does not have all its rows", shadow);

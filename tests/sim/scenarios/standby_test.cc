@@ -8,6 +8,7 @@
 
 #include "cli/text/json_view.h"
 #include "sim/os/network.h"
+#include "sim/os/simulation.h"
 #include "sim/scenarios/scenario.h"
 #include "sim/scenarios/users.h"
 
@@ -118,6 +119,83 @@ TEST(Standby, APrimaryThatFailsBeforeItIsDownStillFailsOver) {
         scenario.set_links(Side::source, network::cut);
         Scenario::await("the failover", Seconds(30),
                         [&] { return scenario.migration("acme").phase == Phase::target_primary; });
+    });
+}
+
+void await_health(Scenario& scenario, const std::string& member, bool value) {
+    Scenario::await(fmt::format("{} is {}", member, value), Seconds(90),
+                    [&] { return cli::truth(scenario.get("/v1/migrations/acme"), "health/" + member) == value; });
+}
+
+TEST(Standby, AFailoverToTheSourceEndsWhenTheTargetIsReadyAgain) {
+    Scenario::play({"automatic_failover"}, [](Scenario& scenario) {
+        const auto await_phase = [&](Phase phase) {
+            Scenario::await("the failover", Seconds(30), [&] { return scenario.migration("acme").phase == phase; });
+        };
+        stand_by(scenario, "acme");
+        succeed(scenario.world(), {"run", "acme", "--until", "target_primary"});
+        await_health(scenario, "armed", true);
+        scenario.set_links(Side::target, network::cut);
+        await_phase(Phase::shadow_sync);
+        scenario.write("acme");
+        EXPECT_THAT(status_soon(scenario), AllOf(HasSubstr("Failed over"), HasSubstr("not armed")));
+
+        scenario.set_links(Side::target, network::open);
+        await_health(scenario, "armed", true);
+        EXPECT_THAT(status_soon(scenario), Not(HasSubstr("Failed over")));
+        EXPECT_EQ(scenario.migration("acme").next_command, "");
+        scenario.set_links(Side::source, network::cut);
+        await_phase(Phase::target_primary);
+        scenario.expect_nothing_lost("acme");
+
+        // The target stays only by an operator's choice, so the primary cannot flap.
+        scenario.set_links(Side::source, network::open);
+        await_health(scenario, "failover/ready", true);
+        EXPECT_THAT(status_soon(scenario), AllOf(HasSubstr("Failed over"), HasSubstr("not armed")));
+    });
+}
+
+TEST(Standby, ReadySinceStartsAgainAfterAShortOutage) {
+    Scenario::play({}, [](Scenario& scenario) {
+        const auto since = [&] { return cli::text(scenario.get("/v1/migrations/acme"), "health/failover/since"); };
+        stand_by(scenario, "acme");
+        for (int outage = 0; outage < 3; ++outage) {
+            await_health(scenario, "failover/ready", true);
+            std::this_thread::sleep_for(Seconds(11));
+            const auto before = since();
+            scenario.set_links(Side::target, network::cut);
+            await_health(scenario, "failover/ready", false);
+            std::this_thread::sleep_for(Seconds(1));
+            scenario.set_links(Side::target, network::open);
+            await_health(scenario, "failover/ready", true);
+            EXPECT_GT(since(), before);
+        }
+    });
+}
+
+TEST(Standby, FewerReplicasAreNamedAndCloseNoGate) {
+    Scenario::play({"replicas"}, [](Scenario& scenario) {
+        constexpr auto kFewer = "keyspace shop has 2 replicas instead of 3";
+        auto& world = scenario.world();
+        stand_by(scenario, "acme");
+        EXPECT_THAT(status_soon(scenario), Not(HasSubstr("instead of")));
+        world.site(Side::target)
+            .execute("ALTER KEYSPACE shop WITH replication = {'class': 'NetworkTopologyStrategy', 'datacenter1': 2}");
+        EXPECT_THAT(status_soon(scenario), AllOf(HasSubstr(kFewer), Not(HasSubstr("died now"))));
+        EXPECT_THAT(world.command({"schema", "diff"}).output, HasSubstr(kFewer));
+    });
+}
+
+TEST(Standby, AProxyStopsAtOnceWhileAClusterIsSilent) {
+    Scenario::play({}, [](Scenario& scenario) {
+        scenario.begin("acme", Phase::target_primary);
+        scenario.set_links(Side::source, network::blackhole);
+        std::this_thread::sleep_for(Seconds(90));
+        auto& proxy = scenario.deployment().proxies().front();
+        const auto began = elapsed();
+        ASSERT_TRUE(scenario.deployment().stop(proxy));
+        EXPECT_LT(elapsed() - began, Seconds(2));
+        EXPECT_EQ(proxy.process->exit_status()->code, 0);
     });
 }
 

@@ -116,6 +116,7 @@ std::vector<Letter> alphabet(WallMicros now) {
         {"failover", event::FailedOver{Side::target, epoch}},
         {"failback_in_fleet", event::FailedOver{Side::source, epoch, true, true}},
         {"promoted", event::PromotionEnded{}},
+        {"failover_ended", event::FailoverEnded{}},
         {"promoted_with_gaps", event::PromotionEnded{true}, damage_both},
         {"a_sample_differs", event::DifferencesSeen{"why", table(0)}, damage(table(0))},
         {"replicas_lack_b", event::ReplicasLackRows{"why", table(1)}, damage(table(1))},
@@ -407,6 +408,9 @@ TEST(ShadowState, HealthNamesTheTimeOfTheNextAutomaticJob) {
     apply(migration, event::VerifyEnded{VerifyState::differences, 10, 6, "the target cannot read ks.t", true}, 100);
     const auto due = health_of(migration, {.now = 100}).starts_next_job_at;
     ASSERT_TRUE(due);
+    auto synced = migration;
+    synced.phase = Phase::shadow_sync;
+    EXPECT_EQ(health_of(synced, {.now = 100}).next_action, "repair") << "an operator can end the pause";
     EXPECT_FALSE(health_of(migration, {.now = *due - 1}).starts_next_job);
     EXPECT_TRUE(health_of(migration, {.now = *due}).starts_next_job);
     EXPECT_FALSE(health_of(migration, {.now = *due}).starts_next_job_at);
