@@ -1,10 +1,12 @@
 #include "cluster/pool_session.h"
 
 #include <algorithm>
+#include <tuple>
 
 #include <fmt/format.h>
 
 #include "base/assert.h"
+#include "base/inject.h"
 #include "cluster/cluster.h"
 #include "cluster/tablet_finder.h"
 #include "cql/protocol/requests.h"
@@ -15,6 +17,9 @@ namespace penumbra::cluster {
 namespace {
 
 constexpr int kMostAttempts = 4;
+/// The bounds of the time after which the read of a partition is sent again.
+constexpr Nanos kShortestPatience = Millis(25);
+constexpr Nanos kLongestPatience = Seconds(1);
 
 /// A statement that was prepared, and its text, in case that a node does not know it.
 struct Prepared {
@@ -30,6 +35,11 @@ class StatementRequest : public Request {
         size_ = 0;
         return outcome_ = {};
     }
+    /// Makes this a speculative execution of another request. Only its success counts.
+    void speculate_for(const OneShot<CallRequest::Outcome>& outcome) {
+        outcome_ = outcome;
+        is_speculative_ = true;
+    }
     /// Of the frame that was sent since begin(); 0 if none was.
     std::size_t size() const { return size_; }
 
@@ -39,9 +49,12 @@ class StatementRequest : public Request {
         size_ = out.size() - before;
     }
     void on_reply(const cql::FrameView& frame) final {
+        if (is_speculative_ && frame.header.opcode != cql::Opcode::result) return;
         outcome_.set({Bytes(frame.whole.begin(), frame.whole.end()), Applied::yes});
     }
-    void on_failed(const Error& error, Applied applied) final { outcome_.set({fail(error), applied}); }
+    void on_failed(const Error& error, Applied applied) final {
+        if (!is_speculative_) outcome_.set({fail(error), applied});
+    }
 
   protected:
     virtual void encode(Bytes& out, std::int16_t stream) = 0;
@@ -56,6 +69,7 @@ class StatementRequest : public Request {
     cql::ProtocolVersion version_;
     OneShot<CallRequest::Outcome> outcome_;
     std::size_t size_ = 0;
+    bool is_speculative_ = false;
 };
 
 /// One QUERY or EXECUTE.
@@ -133,13 +147,19 @@ class PoolSession final : public Session {
             placement.token = token_of(*statement, views);
             prepared.push_back({std::move(statement), text});
         }
-        if (placement.token && placement.table != nullptr && text.starts_with("SELECT") && is_scylla()) {
+        const bool reads_partition = placement.token && placement.table != nullptr && text.starts_with("SELECT");
+        if (reads_partition && is_scylla()) {
             CO_TRY(const auto wait, pace(*placement.table, *placement.token, options.is_urgent, by));
             // The server has no way to tell a client when a partition may be read again.
             if (wait > Nanos(0)) co_await sleep(wait);
         }
-        SingleRequest request(version, text, prepared.empty() ? nullptr : prepared[0].statement.get(), parameters);
-        AWAIT_VALUE(const auto reply, ask(request, placement, version, options, prepared, by));
+        const auto* known = prepared.empty() ? nullptr : prepared[0].statement.get();
+        SingleRequest request(version, text, known, parameters);
+        SingleRequest spare(version, text, known, parameters);
+        // Two Paxos rounds would contend.
+        const bool may_speculate = reads_partition && !cql::is_serial(options.consistency);
+        AWAIT_VALUE(const auto reply,
+                    ask(request, placement, version, options, prepared, by, may_speculate ? &spare : nullptr));
         co_return cql::Rows::from_response(reply);
     }
 
@@ -318,16 +338,20 @@ class PoolSession final : public Session {
         return meter ? meter->sent.on_wire(request) + meter->received.on_wire(response) : request + response;
     }
 
-    /// The answer, whatever it says but UNPREPARED. All arguments are of the caller's frame.
+    /// The answer, whatever it says but UNPREPARED. All arguments are of the caller's frame. `spare` is the same
+    /// request, if it may be sent twice.
     Task<Result<Bytes>> ask(StatementRequest& request, Pool::Placement placement, cql::ProtocolVersion version,
-                            const QueryOptions& options, const std::vector<Prepared>& statements, Deadline by) {
+                            const QueryOptions& options, const std::vector<Prepared>& statements, Deadline by,
+                            StatementRequest* spare = nullptr) {
         const auto group = pool_.group({.version = version, .login = login_, .datacenter = options.datacenter});
         placement.group = group.get();
         std::optional<Endpoint> node;
         for (int attempt = 1;; ++attempt) {
             placement.node = node ? &*node : nullptr;
             const auto began = Shard::here().clock().now();
-            auto outcome = co_await sent(request, placement, request.begin(), by);
+            auto sending = spare != nullptr && attempt == 1 ? sent_speculatively(request, *spare, placement, by)
+                                                            : sent(request, placement, request.begin(), by);
+            auto outcome = co_await std::move(sending);
             if (options.observe && request.size() > 0)
                 options.observe(Shard::here().clock().now() - began, link_bytes(request.size(), outcome.frame));
             if (!outcome.frame) {
@@ -364,6 +388,25 @@ class PoolSession final : public Session {
         });
         auto result = co_await outcome;
         Shard::here().cancel(timer);
+        co_return result;
+    }
+
+    /// A switch waits for the resyncs of its migration. At a high rate one of their reads is always about to time out.
+    Task<CallRequest::Outcome> sent_speculatively(StatementRequest& request, StatementRequest& spare,
+                                                  Pool::Placement placement, Deadline by) {
+        const auto began = Shard::here().clock().now();
+        const auto outcome = request.begin();
+        spare.speculate_for(outcome);
+        const auto timer = Shard::here().call_at(began + read_patience_, [this, &spare, placement] {
+            // The first attempt goes on, and reports what is wrong with the cluster.
+            if (!INJECT("cluster.await_stalled_read")) std::ignore = pool_.submit(spare, placement);
+        });
+        auto result = co_await sent(request, placement, outcome, by);
+        Shard::here().cancel(timer);
+        // The two steps cancel out at about twice the 99th percentile.
+        const bool is_slow = 2 * (Shard::here().clock().now() - began) > read_patience_;
+        read_patience_ = std::clamp(read_patience_ + (is_slow ? read_patience_ / 4 : -read_patience_ / 512),
+                                    kShortestPatience, kLongestPatience);
         co_return result;
     }
 
@@ -418,6 +461,7 @@ class PoolSession final : public Session {
     SessionStatements& statements_;
     TabletFinder tablets_;
     const LoginPtr login_;
+    Nanos read_patience_ = kLongestPatience;
 };
 
 }  // namespace
