@@ -78,22 +78,24 @@ bool ClusterRoles::lacks_changes(routing::Side side) const {
 bool ClusterRoles::has_taken_over(routing::Side side) const {
     const auto router = with_.router();
     bool has_rest = false;
-    bool has_begun = chosen_.stand_in.has_value();
+    bool has_failed_over = false;
     for (std::size_t at = 0; router && at < router->migrations().size(); ++at) {
         const auto& migration = router->migrations()[at];
         const auto& scope = router->scopes()->outline(at);
         if (routing::primary_of(migration.route.phase) != side) return false;
         has_rest |= scope.all_tenants() && scope.deny.empty() && scope.covers_table({}, {});
-        has_begun |= migration.has_failed_over;
+        has_failed_over |= migration.has_failed_over;
     }
     const auto checks_passwords = [](const auto* cluster) { return cluster->authenticator().has_value(); };
-    if (!has_rest || !has_begun || with_.has_login_map || !std::ranges::all_of(with_.clusters, checks_passwords))
+    if (!has_rest || !has_failed_over || with_.has_login_map || !std::ranges::all_of(with_.clusters, checks_passwords))
         return false;
     const auto& record = records_[static_cast<std::size_t>(side)];
     const auto own = with_.clusters[static_cast<std::size_t>(side)]->schema();
     if (!own || record.is_rebuilt || record.is_retired || lacks_changes(side)) return false;
-    // A table that the stand-in lacks would take the default route, which leads to the shadow.
     const auto shadow = with_.clusters[static_cast<std::size_t>(routing::other(side))]->schema();
+    // A CDC reader requires the system tables of the cluster whose log it reads.
+    if (shadow && std::ranges::any_of(shadow->tables(), &cql::Table::has_cdc_log)) return false;
+    // A table that the stand-in lacks would take the default route, which leads to the shadow.
     return control::user_tables({own, shadow}) == control::user_tables({own, nullptr}) &&
            !INJECT("app.log_in_on_shadow");
 }

@@ -55,8 +55,8 @@ class ClusterRoles {
     void remember_nodes(routing::Side side);
     bool needs_stand_in(routing::Side side) const;
     bool lacks_changes(routing::Side side) const;
-    /// Whether a failover or an outage has left this cluster as the primary of everything, and it can check every
-    /// login. Its roles may then have changed without the other cluster, which would accept the old passwords.
+    /// Whether a failover has left this cluster as the primary of everything, and it can check every login. Its
+    /// roles may then have changed without the other cluster, which would accept the old passwords.
     bool has_taken_over(routing::Side side) const;
 
     const Dependencies with_;

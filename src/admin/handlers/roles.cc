@@ -41,7 +41,12 @@ Result<control::RoleCopy::Request> parse_role_request(const http::Request& reque
     if (to && to != "source" && to != "target") return fail(Errc::invalid_argument, "`to` must be source or target");
     const auto usual = routing::other(routing::primary_of(coordinator.options().default_phase));
     parsed.to = !to ? usual : to == "source" ? routing::Side::source : routing::Side::target;
-    parsed.needs_side = !to && has_taken_over(coordinator, usual);
+    if (to || !has_taken_over(coordinator, usual)) return parsed;
+    if (request.method == "GET") {
+        parsed.to = routing::other(usual);
+    } else {
+        parsed.needs_side = true;
+    }
     return parsed;
 }
 

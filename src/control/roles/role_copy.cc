@@ -50,13 +50,13 @@ Task<Result<RoleReport>> RoleCopy::run(Request request) const {
             report.notes.push_back(
                 fmt::format("the {} does not require authentication, so roles are not compared", cluster->name()));
     }
-    if (!report.notes.empty()) co_return report;
     if (request.needs_side) {
-        co_return fail(Errc::conflict,
-                       fmt::format("the {0} is the primary of everything, and a copy to it would bring back the roles "
-                                   "and grants that it has removed. Use `--to {1}` to update the shadow, or `--to {0}`",
-                                   routing::to_string(request.to), routing::to_string(routing::other(request.to))));
+        report.notes.push_back(
+            fmt::format("no role is copied: the {0} is the primary of everything, and would get back the roles and "
+                        "grants that it has removed. Use `--to {1}` to update the shadow, or `--to {0}`",
+                        routing::to_string(request.to), routing::to_string(routing::other(request.to))));
     }
+    if (!report.notes.empty()) co_return report;
     AWAIT_VALUE(const auto from, read(routing::other(request.to)));
     AWAIT_VALUE(const auto to, read(request.to));
 

@@ -33,7 +33,7 @@ class RoleCopy {
         routing::Side to = routing::Side::target;
         bool dry_run = true;
         bool overwrites_passwords = false;
-        /// The operator has named no side, and `to` has taken everything over. The request is refused.
+        /// The operator has named no side, and `to` has taken everything over. Nothing is copied.
         bool needs_side = false;
     };
 

@@ -190,30 +190,26 @@ TEST(Rotation, TheOtherPrimaryChecksLoginsWhileTheSourceHasNoQuorum) {
     });
 }
 
-enum class Takeover : std::uint8_t { failover, planned };
-
 /// The target becomes the primary of everything. It gets the statement directly while the source is down.
-void change_target_alone(Scenario& scenario, Takeover takeover, const std::string& statement) {
+void change_target_alone(Scenario& scenario, const std::string& statement) {
     auto& world = scenario.world();
     succeed(world, {"roles", "copy"});
     succeed(world, {"run", "--all", "--create", "--purpose", "standby"});
-    if (takeover == Takeover::planned) succeed(world, {"run", "everyone", "--until", "target_primary"});
     scenario.set_links(Side::source, network::cut);
     std::this_thread::sleep_for(Seconds(10));
-    if (takeover == Takeover::failover) succeed(world, {"failover", "--all", "--to", "target"});
+    succeed(world, {"failover", "--all", "--to", "target"});
     world.site(Side::target).execute(statement);
     scenario.set_links(Side::source, network::open);
     std::this_thread::sleep_for(Seconds(45));
 }
 
 TEST(Rotation, AReturningSourceThatIsThePrimaryOfNothingChecksNoLogin) {
-    for (const auto takeover : {Takeover::failover, Takeover::planned}) {
-        const auto features = takeover == Takeover::planned ? Words{"logins", "fleet"} : Words{"logins"};
-        Scenario::play(features, [takeover](Scenario& scenario) {
+    for (const auto& features : {Words{"logins"}, Words{"logins", "fleet"}}) {
+        Scenario::play(features, [](Scenario& scenario) {
             auto& world = scenario.world();
-            change_target_alone(scenario, takeover, "ALTER ROLE reader WITH PASSWORD = 'second'");
-            if (takeover == Takeover::failover) restart_with(scenario, {});
+            change_target_alone(scenario, "ALTER ROLE reader WITH PASSWORD = 'second'");
             const auto proxies = scenario.deployment().proxies().size();
+            if (proxies == 1) restart_with(scenario, {});
             for (std::size_t proxy = 0; proxy < proxies; ++proxy)
                 EXPECT_THAT(outcome_for(world, kReader, "USE shop", proxy), testing::HasSubstr("bad_credentials"));
             world.application.logins.at(kReader).password = "second";
@@ -235,12 +231,9 @@ TEST(Rotation, AReturningSourceThatIsThePrimaryOfNothingChecksNoLogin) {
 TEST(Rotation, APlainCopyOfRolesBringsNoUserBackToTheSurvivor) {
     Scenario::play({"logins"}, [](Scenario& scenario) {
         auto& world = scenario.world();
-        change_target_alone(scenario, Takeover::failover, "DROP ROLE reader");
-        for (const auto* verb : {"diff", "copy"}) {
-            const auto refused = world.command({"roles", verb});
-            EXPECT_EQ(refused.status, 1);
-            EXPECT_THAT(refused.errors, testing::HasSubstr("`--to source`"));
-        }
+        change_target_alone(scenario, "DROP ROLE reader");
+        EXPECT_THAT(world.command({"roles", "diff"}).output, testing::Not(testing::HasSubstr("CREATE ROLE")));
+        EXPECT_THAT(world.command({"roles", "copy"}).output, testing::HasSubstr("`--to source`"));
         EXPECT_FALSE(world.site(Side::target).cluster().accepts_login(kReader, kFirstPassword));
         succeed(world, {"roles", "copy", "--to", "target"});
         EXPECT_TRUE(world.site(Side::target).cluster().accepts_login(kReader, kFirstPassword));
