@@ -347,7 +347,6 @@ Task<void> FleetNode::publish() {
         std::erase_if(earlier_tables_, [&](const auto& name) { return !existing.contains(name); });
     }
     input.closures = closures();
-    input.foreign = foreign_;
     closures_version_ = state().version;
     has_undecided_tables_ = !undecided_tables().empty();
     input.availability = [this](const auto& phases) { return with_->roles.choose(phases); };

@@ -19,7 +19,6 @@ routing::RouterPtr RoutePublisher::next_router(std::optional<routing::ScopeId> c
     tables_.observe(surroundings_.schemas());
     input.migrations = book_.pointers();
     input.closures = closures_of(book_.service, tables_.disputed(), input.migrations);
-    input.foreign = book_.foreign();
     input.availability = surroundings_.availability;
     input.schema = [this](Side side) { return surroundings_.cluster(side).schema(); };
     if (const auto one = changed ? book_.all().find(*changed) : book_.all().end(); one != book_.all().end()) {

@@ -5,10 +5,6 @@
 #include <memory>
 #include <utility>
 
-#include <fmt/format.h>
-
-#include "base/inject.h"
-
 namespace penumbra::control {
 
 namespace {
@@ -25,24 +21,6 @@ routing::Availability availability_of(const RouterBuilder::Input& input,
     routing::PhaseSet phases;
     for (const auto& one : routes) phases.add(one.route.phase);
     return input.availability ? input.availability(phases) : routing::Availability();
-}
-
-/// Clients see the foreign tables while the target stands in. Their route leads to the source, which lacks them.
-routing::Closures all_closures(const RouterBuilder::Input& input, const routing::Availability& availability) {
-    auto closures = input.closures;
-    const auto target = input.schema(routing::Side::target);
-    if (availability.stand_in != routing::Side::target || !target || INJECT("control.route_foreign_tables"))
-        return closures;
-    for (const auto* table : target->tables()) {
-        const auto is_named = [table](const auto& pattern) { return pattern.matches(table->keyspace, table->name); };
-        if (std::ranges::none_of(input.foreign, is_named)) continue;
-        closures.tables.push_back({table->keyspace, table->name, routing::ClosedTable::Rows::on_source,
-                                   fmt::format("Penumbra does not serve {}, because it was created directly on the "
-                                               "target. If it is yours, save its rows, drop it there, and create it "
-                                               "through the proxy",
-                                               table->cql_name())});
-    }
-    return closures;
 }
 
 }  // namespace
@@ -66,7 +44,7 @@ routing::RouterPtr RouterBuilder::build(const Input& input) {
     const auto combined = schema_of(input, availability, routes_, scope, unchanged);
     map_scopes(input, combined.schema, unchanged);
     return std::make_shared<routing::Router>(input.epoch, input.default_phase, scopes_, routes_, availability,
-                                             all_closures(input, availability), combined.borrowed);
+                                             input.closures, combined.borrowed);
 }
 
 routing::RouterPtr RouterBuilder::amend(const Input& input, const Migration& migration) {
@@ -85,7 +63,7 @@ routing::RouterPtr RouterBuilder::amend(const Input& input, const Migration& mig
     if (is_new) extend(*scopes_, std::array{&migration});
     routes_ = std::move(routes);
     return std::make_shared<routing::Router>(input.epoch, input.default_phase, scopes_, routes_, availability,
-                                             all_closures(input, availability), combined.borrowed);
+                                             input.closures, combined.borrowed);
 }
 
 bool RouterBuilder::is_prefix_of(std::span<const Migration* const> migrations) {

@@ -25,7 +25,6 @@ class RouterBuilder {
         std::function<routing::Availability(const routing::PhaseSet&)> availability = {};
         std::function<cql::SchemaPtr(routing::Side)> schema = {};  ///< null while unknown
         routing::Closures closures = {};
-        std::vector<routing::TablePattern> foreign = {};  ///< see foreign_tables()
     };
 
     routing::RouterPtr build(const Input& input);
