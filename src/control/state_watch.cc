@@ -66,13 +66,18 @@ Task<void> StateWatch::see_returned_nodes() {
 
 bool StateWatch::end_failovers() {
     // The views that a failover has found unbuilt stay closed only while it lasts.
-    if (!book_.service.unready.empty() || INJECT("control.keep_failover")) return false;
+    if (!book_.service.unready.empty() || !surroundings_.target.is_up() || INJECT("control.keep_failover"))
+        return false;
     bool has_ended = false;
     for (const auto& [id, migration] : book_.all()) {
         if (!migration.sync.failed_over_at || migration.sync.is_promoting || !has_standby_target(migration)) continue;
         const auto health = health_.of(migration);
-        if (!health.is_served || health.sync != SyncState::in_step || health.is_in_doubt ||
-            !health.failover->is_ready() || !restarts_.is_checked(routing::Side::target))
+        // Something is always pending on a busy standby, but nothing from the outage may be.
+        const auto pending = surroundings_.owed.of(routing::Side::target, id);
+        const Micros age(Shard::here().clock().wall_micros() - pending.oldest_appended_at);
+        const bool has_caught_up = pending.set_aside == 0 && (pending.entries == 0 || age < options_.drain_patience);
+        if (!health.is_served || !health.is_whole || health.is_in_doubt || !health.is_ready() || health.awaits_roles ||
+            !has_caught_up || !restarts_.is_checked(routing::Side::target))
             continue;
         log_.info("the target is a standby again after a failover", {kv("migration", migration.name)});
         book_.note(id, event::FailoverEnded{});

@@ -102,12 +102,14 @@ FailoverOutlook HealthMonitor::outlook_of(const Migration& migration, const Heal
 
 SyncState HealthMonitor::sample(const Migration& migration) {
     const auto health = health_of(migration, facts_of(migration));
-    if (routing::is_shadowed(migration.phase)) {
+    const auto now = Shard::here().clock().now();
+    const auto last = spells_.find(migration.id);
+    if (!routing::is_shadowed(migration.phase)) {
+        spells_.erase(migration.id);
+    } else if (last == spells_.end() || now - last->second.sampled_at >= Seconds(1)) {
         const auto outlook = outlook_of(migration, health);
         spells_[migration.id] = {routing::other(routing::primary_of(migration.phase)), outlook.is_ready(),
-                                 outlook.since};
-    } else {
-        spells_.erase(migration.id);
+                                 outlook.since, now};
     }
     return health.sync;
 }

@@ -51,6 +51,7 @@ class HealthMonitor {
         routing::Side shadow = routing::Side::target;
         bool is_ready = false;
         WallMicros since = 0;
+        SteadyTime sampled_at = {};
     };
 
     HealthFacts facts_of(const Migration& migration) const;
