@@ -106,18 +106,31 @@ Task<void> SwitchDrain::await_list_batches() {
     }
 }
 
+/// Any write but an unconfirmed counter update ends within milliseconds.
+bool SwitchDrain::has_long_pending() const {
+    constexpr Micros kLong = Millis(500);
+    return has_pending_from(Shard::here().clock().wall_micros() - kLong.count());
+}
+
 /// A counter update that the shadow did not confirm stays pending for seconds, and the next one may follow before it
 /// ends. None can follow while the shadow gets the updates by resyncs.
 Task<void> SwitchDrain::defer_counters() {
     const auto pending = surroundings_.owed.of(*move_.creditor(), scope_);
-    // Any other write that is at risk ends within milliseconds.
-    constexpr Micros kLong = Millis(500);
-    const bool is_needed = pending.tagged(sync::tag::kAtRisk) > pending.tagged(sync::tag::kReordered) &&
-                           has_pending_from(Shard::here().clock().wall_micros() - kLong.count());
+    const bool is_needed =
+        pending.tagged(sync::tag::kAtRisk) > pending.tagged(sync::tag::kReordered) && has_long_pending();
     if (!is_needed || force_ || mode_.defers_counters_for || INJECT("control.switch_awaits_quiet_counters")) co_return;
     mode_.defers_counters_for = move_.creditor();
     // The last such update may have to wait for the resync of an earlier one of its row.
     patience_.at += options_.drain_patience;
+    co_await surroundings_.data_plane.set_catch_up(scope_, mode_);
+}
+
+/// The resyncs of deferred updates can time out too, and `on-shadow-failure: strict` defers none.
+Task<void> SwitchDrain::refuse_counters() {
+    const bool is_needed = attempt_ > kPatientAttempts && mode_.defers_counters_for && has_long_pending();
+    if (!is_needed || mode_.refuses_counters || INJECT("control.switch_awaits_quiet_repairs")) co_return;
+    mode_.refuses_counters = true;
+    patience_ = Deadline::in(Shard::here().clock(), 2 * options_.drain_patience);
     co_await surroundings_.data_plane.set_catch_up(scope_, mode_);
 }
 
@@ -158,7 +171,10 @@ Task<void> SwitchDrain::catch_up() {
     const auto may_go_on = [&](int round) {
         return round < kRoundsPerAttempt && !patience_.passed(clock.now()) && !stop_.requested();
     };
-    if (move_.changes_primary()) co_await await_list_batches();
+    if (move_.changes_primary()) {
+        co_await await_list_batches();
+        co_await refuse_counters();
+    }
     for (int round = 0; may_go_on(round); ++round) {
         const auto round_began = clock.now();
         if (move_.changes_primary()) {

@@ -35,7 +35,9 @@ class SwitchDrain {
     /// Returns false at the deadline.
     Task<bool> await_batches(Deadline by);
     Task<void> await_list_batches();
+    bool has_long_pending() const;
     Task<void> defer_counters();
+    Task<void> refuse_counters();
     /// Returns the number of resyncs that it has appended.
     Task<Result<std::size_t>> resync_late_rows();
     Nanos budget() const;

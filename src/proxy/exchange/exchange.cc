@@ -177,11 +177,19 @@ void Exchange::on_leader_end(AtLeader how) {
 }
 
 bool Exchange::screen() {
-    if (const auto why = closed_rows_refusal(request_); !why.empty()) {
+    std::string_view closed = closed_rows_refusal(request_);
+    const auto refuses_counters = [this](routing::ScopeId scope) {
+        return shard_.gate(scope).catch_up.refuses_counters;
+    };
+    if (request_.is_counter() && request_.is_write() && !request_.subrequest &&
+        std::ranges::any_of(request_.scopes, refuses_counters))
+        closed =
+            "a switch is waiting for earlier counter updates that timed out, so this one was not executed. Try again";
+    if (!closed.empty()) {
         gates_.end_hold();
         ++shard_.counters().errors;
         gates_.count_failure();
-        refuse(cql::ErrorCode::overloaded, why);
+        refuse(cql::ErrorCode::overloaded, closed);
         return false;
     }
     if (const auto why = unsafe_write_refusal(request_, *shard_.router(), ServerKinds::of(shard_)); !why.empty()) {

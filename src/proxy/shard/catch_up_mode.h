@@ -16,6 +16,7 @@ struct CatchUpMode {
     SlowWrites slow_writes = SlowWrites::await;
     /// Logged batches that have list elements and rows of both primaries get OVERLOADED.
     bool refuses_list_batches = false;
+    bool refuses_counters = false;  ///< Counter updates get OVERLOADED.
     /// The hold passes all writes in flight, and not only the slow ones.
     bool passes_writes = false;
 

@@ -150,12 +150,19 @@ std::optional<Nanos> FollowUps::batch_delay(routing::Side shadow, routing::Scope
 
 std::set<Rows> FollowUps::late_rows(routing::Side shadow, routing::ScopeId scope) {
     std::set<Rows> rows;
+    std::vector<Rows> of_batches;
     for (const auto side : routing::kSides) {
         for (const auto& item : rows_.follow_ups(side, scope).known) {
-            if (!item.is_range() && !item.terms.is_unawaited && batch_before(shadow, item) == Batch::none)
+            if (item.is_range() || item.terms.is_unawaited) continue;
+            if (batch_before(shadow, item) == Batch::none) {
                 rows.insert(item.rows.front());
+            } else {
+                of_batches.push_back(item.rows.front());
+            }
         }
     }
+    for (const auto& held : of_batches)
+        std::erase_if(rows, [&held](const Rows& one) { return have_common_rows(one, held); });
     return rows;
 }
 

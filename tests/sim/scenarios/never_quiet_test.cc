@@ -394,6 +394,41 @@ TEST(NeverQuiet, CounterUpdatesThatAlwaysTimeOutOnTheShadowAllowASwitch) {
     });
 }
 
+TEST(NeverQuiet, CountersWhoseRepairsKeepTimingOutAllowASwitch) {
+    for (const auto* policy : {"journal", "strict"}) {
+        play([policy](BusyTenant& tenant, World& world) {
+            tenant.restart({}, {"--on-shadow-failure", policy});
+            std::atomic<bool> is_switched = false;
+            std::jthread faults([&] {
+                for (; !is_switched; std::this_thread::sleep_for(Seconds(1)))
+                    tenant.target().time_out_writes(1, Nanos(0));
+            });
+            tenant.keep_starting("UPDATE shop.clicks SET n = n + 1 WHERE tenant_id = 'acme' AND id = {}", Millis(180));
+            const auto switched = world.command({"switch", "acme", "--to", "target_primary"});
+            is_switched = true;
+            faults.join();
+            EXPECT_EQ(switched.status, 0) << switched.errors;
+            tenant.target().time_out_writes(0, Nanos(0));
+            tenant.expect_equal_in_the_end("SELECT * FROM shop.clicks");
+            EXPECT_TRUE(tenant.send("UPDATE shop.clicks SET n = n + 1 WHERE tenant_id = 'acme' AND id = 0"));
+            EXPECT_THAT(tenant.read("SELECT n FROM shop.clicks WHERE tenant_id = 'acme'"),
+                        testing::MatchesRegex(R"((\(1\) ?)+)"));
+        });
+    }
+}
+
+TEST(NeverQuiet, AResyncSendsAStalledReadAgain) {
+    play([](BusyTenant& tenant, World& /*world*/) {
+        tenant.source().delay_reads_with("feeds", kSlow);
+        ASSERT_TRUE(tenant.send(kAppend));
+        std::this_thread::sleep_for(Millis(200));
+        ASSERT_EQ(tenant.pending(), 1);
+        tenant.source().delay_reads_with("", Nanos(0));
+        std::this_thread::sleep_for(Seconds(1));
+        EXPECT_EQ(tenant.pending(), 0);
+    });
+}
+
 /// Each cluster always has writes in flight that will time out. A number from 1 to 3 replaces {0} in `write`.
 void switch_beside_steady_timeouts(const std::string& write, const std::string& slow_words, const std::string& all,
                                    Seconds within = Seconds(18)) {
