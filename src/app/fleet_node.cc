@@ -1,6 +1,7 @@
 #include "app/fleet_node.h"
 
 #include <algorithm>
+#include <map>
 
 #include <fmt/format.h>
 
@@ -24,6 +25,19 @@ std::string admin_for_others(const std::string& listen, const Endpoint& fleet_ad
     if (at && (at.value().host() == "0.0.0.0" || at.value().host() == "::"))
         shown = to_string(Endpoint::from_address(fleet_address.address(), at.value().port()).value());
     return (tls ? "https://" : "") + shown;
+}
+
+/// Takes over which migrations have failed over. Returns whether that has changed.
+bool update_failovers(std::vector<control::Migration>& known, const std::vector<control::Migration>& stored) {
+    std::map<routing::ScopeId, std::optional<control::WallMicros>> times;
+    for (const auto& migration : stored) times.emplace(migration.id, migration.sync.failed_over_at);
+    bool has_changed = false;
+    for (auto& migration : known) {
+        const auto found = times.find(migration.id);
+        if (found != times.end())
+            has_changed |= std::exchange(migration.sync.failed_over_at, found->second) != found->second;
+    }
+    return has_changed;
 }
 
 }  // namespace
@@ -334,6 +348,7 @@ Task<void> FleetNode::publish() {
     control::RouterBuilder::Input input{routing::Epoch(0), with_->default_phase(),
                                         tenant_columns_.value_or(with_->tenant_columns())};
     foreign_ = control::foreign_tables(state().tables, schemas());
+    update_failovers(migrations_, state().migrations);
     for (auto& migration : migrations_) {
         if (followed_ && followed_->scopes.contains(migration.id))
             migration.phase = followed_->scope(migration.id).phase;
@@ -392,9 +407,9 @@ Task<void> FleetNode::watch_leader() {
             fatal_(agreed.error());
             co_return;
         }
-        // The leader closes and opens tables without a change of the fleet's record.
+        // The leader closes and opens tables, and stores failovers, without a change of the fleet's record.
         if (!workflow_routes_ && std::exchange(closures_version_, state().version) != state().version &&
-            (closures() != with_->proxy.router()->closures() ||
+            (update_failovers(migrations_, state().migrations) || closures() != with_->proxy.router()->closures() ||
              control::foreign_tables(state().tables, schemas()) != foreign_))
             co_await publish();
         if (has_undecided_tables_ && !workflow_routes_ && membership_->store_is_ok()) {
