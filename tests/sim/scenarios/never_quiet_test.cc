@@ -404,7 +404,7 @@ TEST(NeverQuiet, CountersWhoseRepairsKeepTimingOutAllowASwitch) {
                     tenant.target().time_out_writes(1, Nanos(0));
             });
             tenant.keep_starting("UPDATE shop.clicks SET n = n + 1 WHERE tenant_id = 'acme' AND id = {}", Millis(180));
-            const auto switched = world.command({"switch", "acme", "--to", "target_primary"});
+            const auto switched = world.deployment.run({"switch", "acme", "--to", "target_primary"}, Seconds(60));
             is_switched = true;
             faults.join();
             EXPECT_EQ(switched.status, 0) << switched.errors;
