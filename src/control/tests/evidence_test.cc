@@ -26,8 +26,8 @@ class EvidenceTest : public ::testing::Test {
     void run(JobKind kind, bool repair = false) {
         ASSERT_TRUE(loop.run<Result<JobView>>([&] { return world.finish_job("acme", kind, repair); }));
     }
-    std::string refusal_of(Phase to) {
-        const auto report = loop.run<ChangeReport>([&] { return world.switch_to("acme", to); });
+    std::string refusal_of(Phase phase) {
+        const auto report = loop.run<ChangeReport>([&] { return world.switch_to("acme", phase); });
         return report.refusal ? report.refusal->what : "";
     }
 
