@@ -20,6 +20,9 @@ constexpr int kMostAttempts = 4;
 /// The bounds of the time after which the read of a partition is sent again.
 constexpr Nanos kShortestPatience = Millis(25);
 constexpr Nanos kLongestPatience = Seconds(1);
+/// Each read earns one credit. All reads of large values are slow, and must not be sent twice.
+constexpr int kCreditsPerRepeat = 50;
+constexpr int kMostCredits = 16 * kCreditsPerRepeat;
 
 /// A statement that was prepared, and its text, in case that a node does not know it.
 struct Prepared {
@@ -397,9 +400,12 @@ class PoolSession final : public Session {
         const auto began = Shard::here().clock().now();
         const auto outcome = request.begin();
         spare.speculate_for(outcome);
+        credits_ = std::min(credits_ + 1, kMostCredits);
         const auto timer = Shard::here().call_at(began + read_patience_, [this, &spare, placement] {
+            if (credits_ < kCreditsPerRepeat || INJECT("cluster.await_stalled_read")) return;
+            credits_ -= kCreditsPerRepeat;
             // The first attempt goes on, and reports what is wrong with the cluster.
-            if (!INJECT("cluster.await_stalled_read")) std::ignore = pool_.submit(spare, placement);
+            std::ignore = pool_.submit(spare, placement);
         });
         auto result = co_await sent(request, placement, outcome, by);
         Shard::here().cancel(timer);
@@ -462,6 +468,7 @@ class PoolSession final : public Session {
     TabletFinder tablets_;
     const LoginPtr login_;
     Nanos read_patience_ = kLongestPatience;
+    int credits_ = kCreditsPerRepeat;
 };
 
 }  // namespace
