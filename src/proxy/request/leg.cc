@@ -97,8 +97,11 @@ cluster::Pool::Placement Leg::placement() const {
 void Leg::on_slow() {
     using First = cluster::Pool::First;
     if (!is_pending() || shard_.pool(side_).topology()->nodes.size() < 2) return;
-    // A distant cluster is not slow.
-    const auto patience = shard_.options().speculate_after + 2 * shard_.context().cluster(side_).round_trip();
+    // A distant cluster is not slow, and neither is a large request.
+    constexpr Nanos kPerByte(400);
+    const auto size = INJECT("proxy.repeat_large_write") ? 0 : std::ssize(request_.frame);
+    const auto patience =
+        shard_.options().speculate_after + 2 * shard_.context().cluster(side_).round_trip() + size * kPerByte;
     if (Shard::here().now() - sent_at_ < patience) return;
     // This also makes the pool avoid the node, so every kind of request checks.
     const bool is_stalled = check_stall(patience);
@@ -275,7 +278,8 @@ void Leg::on_prepare_error(const PreparedPtr& statement, const cql::FrameView& f
         }
         // The client prepares again and gets the server's reason, such as a dropped table. That would never end if
         // the other cluster answered its PREPARE.
-        if (side_ == routing::primary_of(preparing_phase(*statement->plan, shard_)))
+        const auto plan = Statements::plan_of(*statement, shard_.router());  // New routes may have dropped it.
+        if (side_ == routing::primary_of(preparing_phase(*plan, shard_)))
             return end_stale(statement, "the statement can no longer be prepared");
     }
     end(LegOutcome::refused, &frame, nullptr);

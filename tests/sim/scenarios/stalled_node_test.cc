@@ -89,6 +89,25 @@ TEST(StalledNode, ASlowReadAlternatesBetweenTheHealthyNodesAndEnds) {
     });
 }
 
+TEST(StalledNode, ALargeWriteGetsMoreTimeBeforeItIsSentAgain) {
+    play_on_replicas(Phase::source_only, {}, [](Scenario& scenario) {
+        auto& source = scenario.world().site(Side::source).cluster();
+        source.execute("CREATE TABLE shop.files (id int PRIMARY KEY, content text)").value();
+        std::this_thread::sleep_for(Seconds(3));
+        Client client(scenario.deployment().contact_points());
+        for (int i = 0; i < 10; ++i) ASSERT_TRUE(client.execute({"SELECT * FROM shop.files WHERE id = 1"}));
+        source.delay_responses_to_writes_with("shop.files", Millis(200));
+        const auto repeats_of = [&](std::size_t bytes) {
+            const auto before = scenario.metric(kAttempts).value();
+            EXPECT_TRUE(
+                client.execute({"UPDATE shop.files SET content = '" + std::string(bytes, 'x') + "' WHERE id = 1"}));
+            return scenario.metric(kAttempts).value() - before;
+        };
+        EXPECT_EQ(repeats_of(1 << 20), 0);
+        EXPECT_GT(repeats_of(10), 0);
+    });
+}
+
 /// Sends thirty writes. One of them goes to a frozen node, which is killed after `killed_after`. Returns the errors.
 std::vector<Error> write_beside_a_dying_node(Scenario& scenario, Nanos killed_after) {
     auto& site = scenario.world().site(Side::source);
