@@ -182,11 +182,10 @@ Task<bool> FencedChange::is_target_untouched(ScopeId scope) {
 Task<Status> FencedChange::hold_and_drain(ScopeId scope, Move move, bool force, SwitchDrain* drain) {
     step_began_ = Shard::here().clock().now();
     const auto by = Deadline::in(Shard::here().clock(), options_.hold_timeout);
-    auto done = co_await surroundings_.data_plane.hold(scope, by);
-    if (!done) co_return fail(std::move(done).error().in("requests in flight did not finish in time; nothing changed"));
+    AWAIT_OK(drain->hold(by));
     step("held");
     if (!move.must_drain()) co_return ok();
-    done = co_await drain->finish(by);
+    auto done = co_await drain->finish(by);
     if (done && move.changes_primary() && !force) done = check_proof(*book_.find(scope));
     if (done) {
         step("drained");

@@ -208,6 +208,14 @@ bool SwitchDrain::next_attempt() {
     return std::exchange(has_timed_out_, false) && !is_stuck_ && !stop_.requested() && attempt_++ < kLastAttempt;
 }
 
+/// It waits for the repairs that hold rows, and a request of one of them may be about to time out.
+Task<Status> SwitchDrain::hold(Deadline by) {
+    const auto held = co_await surroundings_.data_plane.hold(scope_, by);
+    has_timed_out_ = !held && held.error().code == Errc::timeout;
+    if (!held) co_return fail(held.error().in("requests in flight did not finish in time; nothing changed"));
+    co_return ok();
+}
+
 Task<Status> SwitchDrain::finish(Deadline by) {
     by = by.or_sooner(Deadline::in(Shard::here().clock(), budget()));
     Status done = ok();

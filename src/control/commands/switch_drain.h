@@ -22,9 +22,11 @@ class SwitchDrain {
     /// Waits for the writes that are in flight or pending, in rounds that get shorter. If a write from before the
     /// command stays pending, the next attempt is the last.
     Task<void> catch_up();
-    /// Requires the hold of the scope, which ends at `by`.
+    /// Holds the scope. On failure nothing is held.
+    Task<Status> hold(Deadline by);
+    /// Requires the hold, which ends at `by`.
     Task<Status> finish(Deadline by);
-    /// Returns false if finish() has not run out of time, or if that was the last attempt.
+    /// Returns false if neither hold() nor finish() has run out of time, or if that was the last attempt.
     bool next_attempt();
     /// Call it after the last attempt.
     Task<void> end();

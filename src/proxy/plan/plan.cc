@@ -318,7 +318,8 @@ PlanPtr make_plan(const cql::Statement& statement, std::string_view keyspace, ro
     plan->is_privileged =
         plan->kind == Plan::Kind::primary_only || statement.kind == StatementKind::list || plan->names_role_table;
     plan->needs_screening = plan->reads_borrowed_schema || plan->is_transaction || plan->has_json_statics ||
-                            plan->estimated || plan->is_privileged || may_be_closed(*plan);
+                            plan->estimated || plan->is_privileged || may_be_closed(*plan) ||
+                            (plan->is_counter && plan->kind == Plan::Kind::write);  // see CatchUpMode
     if (plan->kind == Plan::Kind::write) {
         if (statement.kind == StatementKind::batch) add_timestamp(statement, finder, *plan);
         for (const auto& part : statement.parts()) add_timestamp(part, finder, *plan);
