@@ -71,8 +71,6 @@ Task<Status> write_rows(Work* work, ShapePtr shape, std::vector<RowItem> rows, s
     }
     work->pass_strays(*writes);
     AWAIT_OK(work->to.write_all(std::move(writes), RowWriter::Together::yes));
-    const KeyOnlyRows::Guess guess{routing::other(work->pair.primary)};
-    record_key_only(work->options.evidence, work->pair.scope_id, *shape, bare, guess);
     auto begun = co_await markers.begin(std::move(shape), std::move(bare));
     co_return begun;
 }

@@ -144,6 +144,15 @@ Task<Result<std::vector<RowKey>>> RowMarkers::missing(ShapePtr shape, std::vecto
 }
 
 Task<Status> RowMarkers::begin(ShapePtr shape, std::vector<RowKey> keys) {
+    // A copy after a switch must not replace an original by its guess, which lacks the TTL.
+    std::vector<RowKey> guesses;
+    move_keys(keys, guesses, [&](std::size_t /*index*/, const RowKey& key) {
+        return may_be_guess(*shape, key, work_.pair.primary) && !INJECT("sync.copy_guess_over_original");
+    });
+    AWAIT_VALUE(guesses, missing(shape, std::move(guesses)));
+    std::ranges::move(guesses, std::back_inserter(keys));
+    const KeyOnlyRows::Guess guess{routing::other(work_.pair.primary)};
+    record_key_only(work_.options.evidence, work_.pair.scope_id, *shape, keys, guess);
     // A marker from files or from an earlier move would hide a lower one, and end the row by a TTL that may be out of
     // date.
     const auto highest = work_.pair.unknown_timestamp;
