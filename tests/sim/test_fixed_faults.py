@@ -717,14 +717,6 @@ ROUNDS = {
         "create_first:620567 unused_objects_change:625587 worker_lost_in_copy:50497 state_backup:407150 "
         "rollout:444457 link_outage:230557 run:872648 state_restore:365261",
     ),
-    "a_prepare_that_fails_after_new_routes_is_no_crash": (
-        398,
-        "replicas distance small_quota uuid_tenants key_only_tables statics client_timestamps future_timestamps "
-        "spare_nodes table_moves tuning",
-        "create_first:387151 replace_column:279263 rollout:899778 cluster_killed:755679 replica_fault:285223 "
-        "run:746761 run:55415 copy:731737 drop_where_unused:876459 complete:915677 cluster_killed:909848 copy:34264 "
-        "cluster_killed:371508 large_values:252807 proxy_restart:74736 failover:212417",
-    ),
     "a_crash_keeps_the_ttls_that_were_seen": (
         9000488,
         "key_only_tables collections shared_tables ttl_locks",

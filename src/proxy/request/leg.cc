@@ -278,7 +278,9 @@ void Leg::on_prepare_error(const PreparedPtr& statement, const cql::FrameView& f
         }
         // The client prepares again and gets the server's reason, such as a dropped table. That would never end if
         // the other cluster answered its PREPARE.
-        const auto plan = Statements::plan_of(*statement, shard_.router());  // New routes may have dropped it.
+        // New routes may have dropped the statement's plan.
+        const auto plan =
+            INJECT("proxy.use_dropped_plan") ? statement->plan : Statements::plan_of(*statement, shard_.router());
         if (side_ == routing::primary_of(preparing_phase(*plan, shard_)))
             return end_stale(statement, "the statement can no longer be prepared");
     }
