@@ -1,6 +1,7 @@
 #include "sync/io/work.h"
 
 #include <cstddef>
+#include <optional>
 
 #include <gtest/gtest.h>
 
@@ -45,8 +46,8 @@ TEST(BackgroundWork, ItWaitsForRequestsOnlyAsOftenAsItsOptionsSay) {
     }
 }
 
-/// The replay ends one of 50 old writes at each look, until it stalls. Returns how many are left after settle().
-Task<std::int64_t> left_after_settling(std::int64_t stalls_at) {
+/// The replay ends one of 50 old writes at each look, until it stalls. `left` gets how many settle() leaves.
+Task<void> settle_beside_replay(std::int64_t stalls_at, std::optional<std::int64_t>* left) {
     constexpr std::int64_t kWrites = 50;
     testing::FakeSession cluster;
     BusyTraffic traffic;
@@ -65,13 +66,26 @@ Task<std::int64_t> left_after_settling(std::int64_t stalls_at) {
     auto settling = work.settle();
     const auto settled = co_await std::move(settling);
     EXPECT_TRUE(settled);
-    co_return kWrites - ended;
+    *left = kWrites - ended;
+}
+
+/// The clock stands still within a turn of the shard, so a busy machine cannot end the wait early.
+std::optional<std::int64_t> left_after_settling(std::int64_t stalls_at) {
+    ManualClock clock;
+    Shard shard("test", clock);
+    Gate running;
+    std::optional<std::int64_t> left;
+    shard.post([&] { running.spawn(settle_beside_replay(stalls_at, &left)); });
+    shard.run([&] {
+        clock.advance(Millis(1));
+        return left && running.holders() == 0;
+    });
+    return left;
 }
 
 TEST(BackgroundWork, ItWaitsForABacklogWhileTheReplayAdvances) {
-    cluster::testing::Loop loop;
-    EXPECT_EQ(loop.run<std::int64_t>([] { return left_after_settling(INT64_MAX); }), 0);
-    EXPECT_EQ(loop.run<std::int64_t>([] { return left_after_settling(10); }), 40);
+    EXPECT_EQ(left_after_settling(INT64_MAX), 0);
+    EXPECT_EQ(left_after_settling(10), 40);
 }
 
 Task<Status> know_a_late_schema() {
