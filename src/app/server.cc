@@ -644,9 +644,11 @@ Task<void> Server::stop() {
 
 namespace {
 
-/// Pays what is owed, tells how it goes once a second, and ends when only what was set aside is left.
+/// Reports the progress of the replay every 5 s, and ends when only rejected writes are left.
 Task<int> replay_all(Server* server, StopSignal* stop) {
-    for (std::uint64_t second = 0; !stop->requested(); ++second) {
+    const auto& changed = server->owed().changed();
+    for (auto report_at = Shard::here().now(); !stop->requested();) {
+        const auto seen = changed.version();
         const auto owed = server->owed().total();
         if (owed.entries == owed.set_aside) {
             std::printf("nothing is pending any more%s\n",
@@ -657,18 +659,20 @@ Task<int> replay_all(Server* server, StopSignal* stop) {
                                            : "");
             co_return owed.set_aside == 0 ? 0 : 1;
         }
-        if (second % 5 == 0) {
+        if (Shard::here().now() >= report_at) {
+            report_at = Shard::here().now() + 5s;
             for (const auto side : {routing::Side::source, routing::Side::target}) {
                 const auto counts = server->replay_counts(side);
-                if (counts.settled == 0 && !counts.paused) continue;
+                if (counts.acknowledged == 0 && !counts.paused) continue;
                 std::fprintf(stderr, "%s: %llu replayed, %.0f/s%s\n", std::string(routing::to_string(side)).c_str(),
-                             static_cast<unsigned long long>(counts.settled), counts.per_second,
+                             static_cast<unsigned long long>(counts.acknowledged), counts.per_second,
                              counts.paused ? "; paused, retrying" : "");
             }
             std::fprintf(stderr, "%llu writes are pending\n",
                          static_cast<unsigned long long>(owed.entries - owed.set_aside));
         }
-        co_await sleep(1s, stop);  // between two looks that an operator reads
+        co_await sleep(100ms, stop);  // A count takes the journal's lock, so the entries of this time share one.
+        co_await changed.wait(seen, Deadline{report_at}, stop);
     }
     std::fprintf(stderr, "penumbra: stopped; the remaining writes stay pending\n");
     co_return 1;

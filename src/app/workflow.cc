@@ -436,7 +436,8 @@ void Workflow::collect(metrics::MetricWriter& out) const {
     for (const auto side : {routing::Side::source, routing::Side::target}) {
         const auto counts = replay_counts(side);
         const metrics::Labels cluster{{"cluster", routing::to_string(side)}};
-        out.counter("penumbra_replay_settled_total", "Pending writes that were replayed.", counts.settled, cluster);
+        out.counter("penumbra_replay_settled_total", "Pending writes that were replayed.", counts.acknowledged,
+                    cluster);
         out.counter("penumbra_replay_resyncs_total", "Resync requests that were completed.", counts.resyncs, cluster);
         out.counter("penumbra_replay_rows_read_total", "Rows of the primary that resyncs have read.", counts.rows_read,
                     cluster);

@@ -326,12 +326,15 @@ Task<Result<cql::SchemaPtr>> Cluster::schema_anew() {
 
 Task<void> Cluster::watch_masks(Cluster* self) {
     constexpr Nanos kMaskLook = 5s;
-    while (!self->stop_.requested()) {
-        co_await sleep(kMaskLook, &self->stop_);
+    const auto has_masks = [self] {
         const auto schema = self->schema();
-        if (self->stop_.requested() || !schema || !self->is_connected()) continue;
-        const auto tables = schema->tables();
-        if (std::ranges::all_of(tables, [](const auto* table) { return table->masked.empty(); })) continue;
+        const auto is_masked = [](const auto* table) { return !table->masked.empty(); };
+        return schema && self->is_connected() && std::ranges::any_of(schema->tables(), is_masked);
+    };
+    while (!self->stop_.requested()) {
+        co_await self->changed().wait_until(Deadline::never(), has_masks, &self->stop_);
+        co_await sleep(kMaskLook, &self->stop_);
+        if (self->stop_.requested() || !has_masks()) continue;
         auto refreshed = co_await self->refresh_schema();
         if (!refreshed)
             self->log_.warn("cannot load the schema",

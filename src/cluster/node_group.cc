@@ -340,7 +340,7 @@ void NodeGroup::attempt_failed(const Error& why, std::int32_t shard, Nanos least
         return;
     }
     last_error_ = why;
-    if (key_.login && cql::has_code(why, cql::ErrorCode::bad_credentials)) pool_.count_refused_login();
+    if (key_.login && cql::has_code(why, cql::ErrorCode::bad_credentials)) pool_.login_refused().notify();
     // A keyspace that does not exist is the request's error, not the node's: no pause, or a later CREATE would wait for
     // it. A password that is wrong does not become right by trying: the pause keeps us from asking for each request.
     const bool no_keyspace = cql::has_code(why, cql::ErrorCode::invalid);

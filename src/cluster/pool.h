@@ -152,8 +152,8 @@ class Pool {
     /// Whether a connection with this login is open, so that a request would not have to log in.
     bool has_connections(const Login& login) const;
 
-    /// Grows when a node refuses the login of a client's group: see Group::is_locked_out().
-    std::uint64_t refused_logins() const { return refused_logins_; }
+    /// Notified when a node refuses the login of a client's group: see Group::is_locked_out().
+    const Notifier& login_refused() const { return login_refused_; }
 
     /// Counts the local data centre only.
     std::size_t nodes_up() const;
@@ -181,7 +181,6 @@ class Pool {
     /// The next one to wait after so many failures in a row, with jitter.
     Nanos pause_after(unsigned failures);
     std::uint64_t random();
-    void count_refused_login() { ++refused_logins_; }
     /// A request that waited was surely not sent: another node may do, or it fails.
     void not_sent(Request& request, const GroupKey& key, const Error& why);
     void learn(TableRoute& route, const TabletHint& hint);
@@ -232,7 +231,7 @@ class Pool {
     std::size_t next_ = 0;
     std::uint64_t random_;
     std::uint64_t stalls_ = 0;
-    std::uint64_t refused_logins_ = 0;
+    Notifier login_refused_;
     TimerId idle_timer_ = 0;
 };
 

@@ -30,7 +30,7 @@ std::uint64_t Index::resident() const {
 
 bool Index::can_load(std::uint8_t stream, const Clock& clock) const {
     if (entries_.streams[stream].can_load) return true;
-    const SteadyTime again_at = entries_.streams[stream].load_again_at;
+    const SteadyTime again_at = load_retry_at(stream);
     return again_at != SteadyTime::max() && clock.now() >= again_at;
 }
 

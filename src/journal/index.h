@@ -46,6 +46,7 @@ class Index {
     std::uint64_t owed() const { return entries_.owed; }
     std::uint64_t resident() const;
     bool can_load(std::uint8_t stream, const Clock& clock) const;
+    SteadyTime load_retry_at(std::uint8_t stream) const { return entries_.streams[stream].load_again_at; }
 
     /// On disk, and counted by accepted() before. Ids grow from call to call within a ledger.
     void add(std::span<const NewEntry> added);

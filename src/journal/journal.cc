@@ -350,6 +350,10 @@ bool Journal::can_load(std::uint8_t stream) const {
     return state_->index->can_load(stream, state_->clock);
 }
 
+SteadyTime Journal::load_retry_at(std::uint8_t stream) const {
+    return state_->index->load_retry_at(stream);
+}
+
 Status Journal::load(std::uint8_t stream, std::vector<std::uint32_t>* scopes) {
     return load_spilled(*state_->index, state_->clock, stream, scopes);
 }

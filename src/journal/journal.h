@@ -198,6 +198,8 @@ class Journal {
     /// Whether a scope has spilled entries and room for them in memory. Takes no lock, and may be true without cause
     /// until the next load().
     bool can_load(std::uint8_t stream) const;
+    /// When can_load() turns true again after a failed load(), or SteadyTime::max(). Nothing is notified then.
+    SteadyTime load_retry_at(std::uint8_t stream) const;
     /// Reads one part of a segment, and brings the oldest spilled entries of such scopes into memory. Blocks on the
     /// disk. An error concerns `scopes`, if that is not null: those whose next entries cannot be read.
     Status load(std::uint8_t stream, std::vector<std::uint32_t>* scopes = nullptr);

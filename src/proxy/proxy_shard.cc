@@ -23,10 +23,12 @@ ProxyShard::ProxyShard(ProxyContext& context, routing::RouterPtr router)
     : shard_(Shard::here()), services_(context, std::move(router)), exchanges_(services_) {
     follow_authenticators();
     sweep_timer_ = shard_.call_in(kSweepEvery, [this] { sweep(); });
+    services_.tasks().spawn(watch_logins());
 }
 
 ProxyShard::~ProxyShard() {
     shard_.cancel(sweep_timer_);
+    shard_.cancel(old_plans_timer_);
 }
 
 Result<Endpoint> ProxyShard::listen() {
@@ -74,6 +76,7 @@ Task<void> ProxyShard::drain(Deadline by) {
 }
 
 Task<void> ProxyShard::stop() {
+    stop_.request();
     hang_up();
     exchanges_.time_out_all();
     // The remaining requests wait for the journal.
@@ -92,7 +95,12 @@ void ProxyShard::publish(routing::RouterPtr router) {
     services_.fleet_changed().notify();
     follow_authenticators();
     // The plans are dropped later, because clients wait for this call during a switch.
-    if (!drop_old_plans_at_) drop_old_plans_at_ = shard_.now() + 500ms;
+    if (old_plans_timer_ != 0) return;
+    old_plans_timer_ = shard_.call_in(500ms, [this] {
+        old_plans_timer_ = 0;
+        services_.statements().keep_plans_of(services_.router());
+        services_.texts().keep_plans_of(services_.router());
+    });
 }
 
 /// A router is published after each new control connection, which is when an authenticator changes.
@@ -109,12 +117,27 @@ void ProxyShard::set_logins(const LoginPolicy& logins) {
     for (auto* client : std::vector(clients_.begin(), clients_.end())) client->follow_logins();
 }
 
+Task<void> ProxyShard::watch_logins() {
+    // A review visits every client, so the refusals of this time share one.
+    constexpr Nanos kLoginBatch = 20ms;
+    for (std::uint64_t reviewed = 0; !stop_.requested();) {
+        std::vector notifiers{&services_.pool(routing::Side::source).login_refused(),
+                              &services_.pool(routing::Side::target).login_refused()};
+        if (const auto* leader = services_.has_leader_link() ? services_.leader().pool() : nullptr)
+            notifiers.push_back(&leader->login_refused());
+        const auto refused = Notifier::version_of(notifiers);
+        notifiers.push_back(&services_.fleet_changed());  // It may bring the leader's pool.
+        if (const auto* verifiers = services_.context().login_verifiers)
+            notifiers.push_back(&verifiers->dropped().changed());
+        const auto seen = Notifier::version_of(notifiers);
+        close_dropped_users();
+        if (std::exchange(reviewed, refused) != refused) review_refused_logins();
+        co_await Notifier::wait_for_any(notifiers, seen, Deadline::never(), &stop_);
+        co_await sleep(kLoginBatch, &stop_);
+    }
+}
+
 void ProxyShard::review_refused_logins() {
-    auto refused =
-        services_.pool(routing::Side::source).refused_logins() + services_.pool(routing::Side::target).refused_logins();
-    if (const auto* leader = services_.has_leader_link() ? services_.leader().pool() : nullptr)
-        refused += leader->refused_logins();
-    if (std::exchange(refused_logins_seen_, refused) == refused) return;
     for (auto* client : std::vector(clients_.begin(), clients_.end())) {
         if (client->identity().is_locked_out()) client->review_login();
     }
@@ -178,13 +201,6 @@ void ProxyShard::sweep() {
     if (services_.has_leader_link() && services_.leader().has_waiting()) services_.leader().look_again(now);
     exchanges_.trim();
     report_cell_removals(services_);
-    close_dropped_users();
-    review_refused_logins();
-    if (drop_old_plans_at_ && *drop_old_plans_at_ <= now) {
-        drop_old_plans_at_.reset();
-        services_.statements().keep_plans_of(services_.router());
-        services_.texts().keep_plans_of(services_.router());
-    }
     sweep_timer_ = shard_.call_in(has_more ? Nanos(0) : kSweepEvery, [this] { sweep(); });
 }
 

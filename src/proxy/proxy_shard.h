@@ -1,7 +1,6 @@
 #pragma once
 
 #include <array>
-#include <optional>
 #include <set>
 
 #include "proxy/client/client_connection.h"
@@ -47,11 +46,14 @@ class ProxyShard final : ClientConnection::Host {
     bool begin_request(ClientConnection& client, const cql::FrameView& frame) override;
 
     void follow_authenticators();
+    /// Closes the clients of dropped users, and reviews the logins that a node or the leader has refused.
+    Task<void> watch_logins();
     void close_dropped_users();
     void review_refused_logins();
     /// Returns when no client has sent a request for a moment.
     Task<void> wait_for_quiet(Deadline by);
-    /// Runs periodically: fires deadlines, retries the requests that wait for a leader, and drops old plans.
+    /// Runs periodically, so that a request needs no timer, lock or read of the wall clock. It fires deadlines, retries
+    /// the requests that wait for a leader, and does the batched work of requests that have ended.
     void sweep();
 
     Shard& shard_;
@@ -60,10 +62,10 @@ class ProxyShard final : ClientConnection::Host {
     std::set<ClientConnection*> clients_;
     ExchangePool exchanges_;
     Drains drains_{services_, exchanges_};
-    std::optional<SteadyTime> drop_old_plans_at_;
+    TimerId old_plans_timer_ = 0;
     TimerId sweep_timer_ = 0;
     std::uint64_t dropped_users_seen_ = 0;
-    std::uint64_t refused_logins_seen_ = 0;
+    StopSignal stop_;
     std::array<bool, 2> checks_passwords_{};  ///< by Side, as the clients know it
 };
 

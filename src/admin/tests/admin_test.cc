@@ -73,7 +73,7 @@ class AdminTest : public ::testing::Test {
         };
         options.replay = [](routing::Side) {
             sync::ReplayCounts counts;
-            counts.settled = 7;
+            counts.acknowledged = 7;
             counts.per_second = 1.5;
             return counts;
         };

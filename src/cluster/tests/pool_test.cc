@@ -320,6 +320,7 @@ TEST_F(PoolTest, ALoginRefusedLaterFailsItsRequestsWithTheServersAnswer) {
     EXPECT_EQ(error->code, Errc::server);
     EXPECT_EQ(error->detail, static_cast<int>(cql::ErrorCode::bad_credentials));
     EXPECT_EQ(error->what, "Provided username ada and/or password are incorrect");
+    EXPECT_GT(pool->login_refused().version(), 0U);
 }
 
 TEST_F(PoolTest, GroupsAreBoundedAndTheOneIdleLongestGoesFirst) {

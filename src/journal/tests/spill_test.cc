@@ -155,9 +155,11 @@ TEST_F(SpillTest, ADamagedHeaderPausesOnlyItsScope) {
     EXPECT_THAT(scopes, ElementsAre(1));
     EXPECT_THAT(drain(), ElementsAre("3"));
     EXPECT_EQ(journal->first_waiting(1, 1), ids[2]);
+    EXPECT_EQ(journal->load_retry_at(1), clock.now() + Seconds(10));
     damage(offset + 9);
     clock.advance(Seconds(10));
     EXPECT_THAT(drain(), ElementsAre("c"));
+    EXPECT_EQ(journal->load_retry_at(1), SteadyTime::max());
 }
 
 TEST_F(SpillTest, ADamagedPayloadIsLoadedAndFailsInRead) {

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "base/capacities.h"
+#include "runtime/notifier.h"
 
 namespace penumbra::proxy {
 
@@ -21,7 +22,9 @@ class DroppedUsers {
         users_.push_back(std::move(user));
         if (users_.size() > capacities().dropped_users) users_.pop_front();
         ++added_;
+        changed_.notify();
     }
+    const Notifier& changed() const { return changed_; }
     /// Returns the users that were added after the first `seen`, and advances `seen`. Takes no lock if there are none.
     std::set<std::string> since(std::uint64_t& seen) const {
         std::set<std::string> fresh;
@@ -36,6 +39,7 @@ class DroppedUsers {
     mutable std::mutex mutex_;
     std::deque<std::string> users_;
     std::atomic<std::uint64_t> added_ = 0;
+    Notifier changed_;
 };
 
 }  // namespace penumbra::proxy

@@ -101,7 +101,7 @@ bool is_withheld(const Error& error) {
 void WriteGuard::set_router(std::shared_ptr<const routing::Router> router) {
     const std::lock_guard lock(mutex_);
     router_.swap(router);
-    router_changed_.notify();
+    changed_.notify();
 }
 
 std::shared_ptr<const routing::Router> WriteGuard::router() const {

@@ -92,7 +92,8 @@ class WriteGuard {
 
     /// Call it before the data plane gets the router.
     void set_router(std::shared_ptr<const routing::Router> router);
-    const Notifier& router_changed() const { return router_changed_; }
+    /// Notified for a new router. The owner of a lease also notifies it after a renewal.
+    const Notifier& changed() const { return changed_; }
 
     /// For one request that writes these rows. Ask again for each attempt.
     Result<WritePermit> permit(const WritePurpose& purpose, std::span<const WrittenRow> rows) const;
@@ -130,7 +131,7 @@ class WriteGuard {
     const Options options_;
     mutable std::mutex mutex_;
     std::shared_ptr<const routing::Router> router_;
-    Notifier router_changed_;
+    Notifier changed_;
 };
 
 /// The guard has told a write to wait. Nothing was sent.

@@ -211,9 +211,11 @@ Task<Result<cql::Rows>> Requester::attempt(Write statement, cluster::QueryOption
     auto pause = kFirstPause;
     WaitNote::Wait wait(options_.note);
     std::size_t own_failures = 0;
+    const auto notifiers = guard_notifiers();
     const auto give_up = Deadline::in(Shard::here().clock(), options_.hold_patience);
     for (std::size_t n = 1;; ++n) {
         if (stop_.requested()) co_return fail(Errc::cancelled, "stopped");
+        const auto seen = Notifier::version_of(notifiers);
         const auto answered_before = answered_;
         options.by = Deadline::in(Shard::here().clock(), options_.request_timeout);
         auto rows = co_await ask(options);
@@ -253,11 +255,13 @@ Task<Result<cql::Rows>> Requester::attempt(Write statement, cluster::QueryOption
         own_failures += outage ? 0 : 1;
         if (options_.note != nullptr ? own_failures >= lives : n >= lives) co_return rows;
         ++report_.retries;
-        if (is_withheld(error)) {
+        if (is_withheld(error) && options_.note != nullptr) {
             wait.say(error.what);
-        } else if (n > 2 || is_late(error)) {
-            wait.say(fmt::format("the {} does not respond: {}", routing::to_string(side_), error.what));
+            co_await Notifier::wait_for_any(notifiers, seen, Deadline::never(), &stop_);
+            continue;
         }
+        if (n > 2 || is_late(error))
+            wait.say(fmt::format("the {} does not respond: {}", routing::to_string(side_), error.what));
         co_await sleep(pause, &stop_);
         pause = std::min(pause * 2, longest_pause());
     }

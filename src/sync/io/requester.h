@@ -1,5 +1,6 @@
 #pragma once
 
+#include <array>
 #include <functional>
 #include <map>
 #include <memory>
@@ -101,6 +102,10 @@ class Requester {
     cluster::QueryOptions observed() const;
     /// Between two attempts.
     Nanos longest_pause() const;
+    /// One of these is notified whenever the guard may allow a write that it has withheld.
+    std::array<const Notifier*, 2> guard_notifiers() const {
+        return {&options_.evidence.guard->changed(), options_.evidence.clusters_changed.get()};
+    }
 
     const GuardedSession session_;
     const routing::Side side_;

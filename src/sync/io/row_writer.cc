@@ -1,7 +1,6 @@
 #include "sync/io/row_writer.h"
 
 #include <algorithm>
-#include <array>
 
 #include "cql/protocol/error_message.h"
 #include "cql/types/scalars.h"
@@ -62,8 +61,7 @@ Status RowWriter::may_write(const TableShape& shape, const RowKey& key) const {
 
 Task<Status> RowWriter::await_guard(ShapePtr shape, const RowKey* key) {
     WaitNote::Wait wait(options_.note);
-    const auto& evidence = options_.evidence;
-    const std::array notifiers{&evidence.guard->router_changed(), evidence.clusters_changed.get()};
+    const auto notifiers = guard_notifiers();
     for (;;) {
         if (stop_.requested()) co_return fail(Errc::cancelled, "stopped");
         const auto seen = Notifier::version_of(notifiers);
@@ -71,8 +69,7 @@ Task<Status> RowWriter::await_guard(ShapePtr shape, const RowKey* key) {
         if (allowed || !is_withheld(allowed.error()) || options_.note == nullptr || options_.under_hold)
             co_return allowed;
         wait.say(allowed.error().what);
-        // The renewal of a member's lease notifies nobody.
-        co_await Notifier::wait_for_any(notifiers, seen, Deadline::in(Shard::here().clock(), longest_pause()), &stop_);
+        co_await Notifier::wait_for_any(notifiers, seen, Deadline::never(), &stop_);
     }
 }
 

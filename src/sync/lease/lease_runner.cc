@@ -156,6 +156,7 @@ Result<LeaseReport> LeaseRunner::carry_out(LeaseOrder order) {
         lease->budget->set_paused(entry.is_paused);
         if (entry.is_revoked) revoke(lease);
         if (!lease->is_revoked) lease->valid_until->store(valid_until);
+        lease->evidence.guard->changed().notify();
         if (!lease->is_started && !lease->result) start_if_routed(lease, *router);
         report.leases.push_back(report_of(entry.id, lease, order.round));
     }

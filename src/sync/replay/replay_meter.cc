@@ -55,9 +55,9 @@ void ReplayMeter::idle() {
 }
 
 ReplayCounts ReplayMeter::counts() const {
-    return {.settled = acknowledged_,
+    return {.acknowledged = acknowledged_,
             .retries = pauses_,
-            .set_aside = rejected_,
+            .rejected = rejected_,
             .paused = is_paused_,
             .at_once = window_,
             .per_second = per_second_};

@@ -37,12 +37,12 @@ struct Promotion {
 };
 
 struct ReplayCounts {
-    std::uint64_t settled = 0;     ///< acknowledged entries
-    std::uint64_t statements = 0;  ///< that a cluster has accepted
+    std::uint64_t acknowledged = 0;  ///< entries
+    std::uint64_t statements = 0;    ///< that a cluster has accepted
     std::uint64_t resyncs = 0;
     std::uint64_t rows_read = 0;  ///< of the primary, by resyncs
     std::uint64_t retries = 0;    ///< pauses
-    std::uint64_t set_aside = 0;  ///< rejected entries
+    std::uint64_t rejected = 0;   ///< entries
     bool paused = false;          ///< The cluster accepts no writes at the moment.
     std::uint64_t at_once = 0;    ///< the present window
     double per_second = 0;        ///< acknowledged entries, over the last seconds; 0 while nothing is pending

@@ -124,7 +124,9 @@ Task<void> Replayer::run() {
             continue;
         }
         const auto pause_ends = steps_in_window_ < window ? scheduler_.next_due() : SteadyTime::max();
-        const Deadline by{std::min({queue_.next_due(), pause_ends, maintain_at_})};
+        const auto load_at = std::min(context_.journal.load_retry_at(context_.stream()),
+                                      context_.journal.load_retry_at(follow_up_stream(context_.side)));
+        const Deadline by{std::min({queue_.next_due(), pause_ends, load_at, maintain_at_})};
         co_await Notifier::wait_for_any(notifiers, seen, by, &stop_);
     }
 }
@@ -142,7 +144,6 @@ void Replayer::load() {
             if (work.promotion->has_lost_entries() || !context_.journal.can_load(stream))
                 work.promotion->progress().notify();
         }
-        if (!loaded) maintain_at_ = std::min(maintain_at_, Shard::here().now() + kMaintenanceInterval);
         if (std::uint64_t dropped = 0; !loaded && load_limit_.pass(Shard::here().now(), dropped))
             log_.error("cannot read pending writes from the journal", {kv("error", loaded.error())});
     }
@@ -347,9 +348,7 @@ void Replayer::maintain() {
         claims_.forget_results();
         meter_.idle();
     }
-    // The journal tries a failed load again after a pause.
-    const bool has_spilled = context_.journal.owed_entries() > context_.journal.resident_entries();
-    const bool is_idle = queue_.empty() && !has_records && !has_spilled;
+    const bool is_idle = queue_.empty() && !has_records;
     maintain_at_ = is_idle ? SteadyTime::max() : Shard::here().now() + kMaintenanceInterval;
 }
 

@@ -1,6 +1,7 @@
 #include "sync/scan/scan.h"
 
 #include <algorithm>
+#include <array>
 #include <map>
 #include <random>
 #include <utility>
@@ -92,8 +93,9 @@ void Scan::fail_with(Status status) {
 Task<void> Scan::dispatch() {
     auto next_progress = Shard::here().clock().now();
     bool is_stopped = false;
+    const std::array<const Notifier*, 2> notifiers{changed_.get(), &options_.pace->changed()};
     for (;;) {
-        const auto seen = changed_->version();
+        const auto seen = Notifier::version_of(notifiers);
         if (work_.stop.requested() && !std::exchange(is_stopped, true)) {
             fail_with(fail(Errc::cancelled, "stopped"));
             for (const auto& worker : workers_) {
@@ -113,7 +115,7 @@ Task<void> Scan::dispatch() {
         }
         const Deadline by{next_progress};
         auto* const stop = is_stopped ? nullptr : &work_.stop;
-        co_await changed_->wait(seen, by, stop);
+        co_await Notifier::wait_for_any(notifiers, seen, by, stop);
     }
     co_await gate_.drained();
 }

@@ -5,6 +5,7 @@
 #include <mutex>
 #include <optional>
 
+#include "runtime/notifier.h"
 #include "sync/throttle/read_budget.h"
 
 namespace penumbra::sync {
@@ -24,7 +25,9 @@ class JobPace {
         const std::lock_guard lock(mutex_);
         order_ = order;
         apply();
+        changed_.notify();
     }
+    const Notifier& changed() const { return changed_; }
     /// Applies while the order names no rate.
     void set_default_rate(std::uint64_t rows_per_second) {
         const std::lock_guard lock(mutex_);
@@ -47,6 +50,7 @@ class JobPace {
     mutable std::mutex mutex_;
     PaceOrder order_;
     std::uint64_t default_rate_ = 0;
+    Notifier changed_;
 };
 
 }  // namespace penumbra::sync

@@ -16,6 +16,7 @@ TEST(DroppedUsers, OneThatAShardHasMissedIsCounted) {
     std::uint64_t seen = 0;
     EXPECT_EQ(dropped.since(seen), (std::set<std::string>{"b", "c"}));
     EXPECT_EQ(seen, 3U);
+    EXPECT_EQ(dropped.changed().version(), 3U);
     EXPECT_EQ(excess.of(Capacity::dropped_users), 1U);
 }
 

@@ -161,6 +161,25 @@ TEST_F(WriteGuardTest, AJobWaitsUntilTheRowsOpenAndSaysWhy) {
     });
     EXPECT_TRUE(copy({1}));
     EXPECT_EQ(said, "the key has changed");
+    EXPECT_EQ(report.retries, 1U) << "only the new router wakes it";
+}
+
+TEST_F(WriteGuardTest, TheReturnOfTheAuthorityWakesACleanup) {
+    WaitNote note;
+    options.note = &note;
+    enter(Phase::target_only);
+    is_up = false;
+    const RowKey key{cql::Token(1), cql::encode_int(1), false, {}};
+    RowWriter writer(session, WritePurpose::cleanup(kOwner, Side::source), options, *stop, report);
+    const auto come_back = [this] {
+        is_up = true;
+        options.evidence.clusters_changed->notify();
+    };
+    EXPECT_TRUE(loop.run<Status>([&] {
+        Shard::here().call_in(Millis(1), come_back);
+        return writer.await_guard(shape, &key);
+    }));
+    EXPECT_TRUE(is_up);
 }
 
 TEST_F(WriteGuardTest, AReadMustBeASelect) {

@@ -227,7 +227,7 @@ TEST_F(PromotionTest, AnEffectStaysWhileAnOlderOneOfItsPartitionIsPending) {
         return asked.consistency == cql::Consistency::serial ? std::optional(responds) : std::nullopt;
     };
     start();
-    loop.until([this] { return replayer->counts().resyncs == 2 && replayer->counts().settled > 0; });
+    loop.until([this] { return replayer->counts().resyncs == 2 && replayer->counts().acknowledged > 0; });
     EXPECT_EQ(journal->owed_of(1, kScope).entries, 2U);
     loop.on([&] { responds.set(Unit{}); });
     EXPECT_TRUE(loop.until([this] { return paid(); }));

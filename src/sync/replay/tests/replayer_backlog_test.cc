@@ -91,7 +91,7 @@ TEST_F(ReplayerBacklogTest, SpilledResyncsOfOneRowAreCoalesced) {
     ASSERT_TRUE(journal->spilled(1, kScope).tagged);
     replay_all();
     EXPECT_EQ(replayer->counts().resyncs, 1U);
-    EXPECT_EQ(replayer->counts().settled, kEntries);
+    EXPECT_EQ(replayer->counts().acknowledged, kEntries);
     owe(row(1));
     loop.until([this] { return paid(); });
     EXPECT_EQ(replayer->counts().resyncs, 2U) << "a later write has its own resync";
@@ -155,7 +155,7 @@ TEST_F(ReplayerBacklogTest, ARejectedStatementWithoutRowsCanBeRetried) {
     refusal = cql::ErrorCode::invalid;
     append_insert(1, {});
     start();
-    ASSERT_TRUE(loop.until([this] { return replayer->counts().set_aside == 1; }));
+    ASSERT_TRUE(loop.until([this] { return replayer->counts().rejected == 1; }));
     refusal.reset();
     loop.on([this] { journal->retry_set_aside(kScope); });
     loop.until([this] { return paid(); });

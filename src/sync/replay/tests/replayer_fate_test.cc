@@ -78,7 +78,7 @@ TEST_F(ReplayerFateTest, AWriteThatItsSenderMayNotSendIsResynced) {
     loop.until([this] { return paid(); });
     EXPECT_TRUE(source.sent_at.empty() && target.sent_at.empty());
     EXPECT_FALSE(source.asked.empty());
-    EXPECT_EQ(replayer->counts().set_aside, 0U);
+    EXPECT_EQ(replayer->counts().rejected, 0U);
 }
 
 TEST_F(ReplayerFateTest, AWriteWithoutAnAcceptanceOrASenderIsResynced) {
@@ -121,7 +121,7 @@ TEST_F(ReplayerFateTest, WhatThePrimaryRefusesIsReadBackAndNeverSetAside) {
         owe_insert_for_both();
         if (!replayer) start();
         loop.until([this] { return paid() && !source.asked.empty(); });
-        EXPECT_EQ(replayer->counts().set_aside, 0U) << cql::to_string(code);
+        EXPECT_EQ(replayer->counts().rejected, 0U) << cql::to_string(code);
         EXPECT_TRUE(target.sent_at.empty());
         EXPECT_EQ(source.asked.front().consistency, cql::Consistency::all) << "one replica may have it all the same";
     }

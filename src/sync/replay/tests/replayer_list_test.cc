@@ -167,11 +167,11 @@ TEST_F(ReplayerListTest, AnOverwriteWithoutItsElementsGoesOnlyToAShadow) {
     enter(routing::Phase::shadow_sync);
     owe_text(kOverwrite, 1'234);
     start();
-    loop.until([this] { return replayer->counts().settled == 1; });
+    loop.until([this] { return replayer->counts().acknowledged == 1; });
     EXPECT_EQ(target.sent_at.size(), 1U);
     enter(routing::Phase::target_primary);
     owe_text(kOverwrite, 1'235);
-    loop.until([this] { return replayer->counts().settled == 2; });
+    loop.until([this] { return replayer->counts().acknowledged == 2; });
     EXPECT_EQ(target.sent_at.size(), 1U) << "nothing would fill the list again";
     stop();
 }

@@ -89,7 +89,7 @@ TEST_F(ReplayerRangeTest, ALongResyncHoldsUpNoOtherEntry) {
     start();
     ASSERT_TRUE(loop.until([this] { return !source.asked.empty(); }));
     owe_statement("INSERT INTO app.rows (k, v) VALUES (3, 1)");
-    EXPECT_TRUE(loop.until([this] { return replayer->counts().settled == 1; }));
+    EXPECT_TRUE(loop.until([this] { return replayer->counts().acknowledged == 1; }));
     EXPECT_FALSE(paid());
     loop.on([&] { answer.set(Unit{}); });
     EXPECT_TRUE(loop.until([this] { return paid(); }));
@@ -303,7 +303,7 @@ TEST_F(ReplayerRangeTest, WhileTheClusterIsAwayOneOrderStandsForAllWrites) {
     EXPECT_FALSE(paid());
     away = false;
     loop.until([this] { return paid(); });
-    EXPECT_EQ(replayer->counts().set_aside, 0U);
+    EXPECT_EQ(replayer->counts().rejected, 0U);
 }
 
 }  // namespace

@@ -27,7 +27,7 @@ TEST_F(ReplayerSchemaTest, RowsWaitForAColumnThatTheShadowWillHave) {
     owe(order);
     start();
     loop.until([this] { return paid(); });
-    EXPECT_EQ(replayer->counts().set_aside, 0U);
+    EXPECT_EQ(replayer->counts().rejected, 0U);
     EXPECT_EQ(replayer->counts().resyncs, 1U);
     EXPECT_GE(looks, 5);
     ASSERT_FALSE(source.asked.empty());
@@ -40,7 +40,7 @@ TEST_F(ReplayerSchemaTest, AColumnThatNeverComesSetsThemAside) {
     target.schema_now = [] { return schema_with({"v"}); };
     owe(order);
     start();
-    loop.until([this] { return replayer->counts().set_aside == 1; });
+    loop.until([this] { return replayer->counts().rejected == 1; });
     const auto aside = journal->set_aside_entries({}, 10);
     ASSERT_EQ(aside.size(), 1U);
     EXPECT_NE(aside[0].reason.find("the column added is missing on the shadow"), std::string::npos) << aside[0].reason;
@@ -60,7 +60,7 @@ TEST_F(ReplayerSchemaTest, AReadInTheWordsOfYesterdayIsAskedAgainInTodays) {
     start();
     loop.until([this] { return paid(); });
     EXPECT_TRUE(dropped);
-    EXPECT_EQ(replayer->counts().set_aside, 0U);
+    EXPECT_EQ(replayer->counts().rejected, 0U);
 }
 
 TEST_F(ReplayerSchemaTest, ATableIsGoneBeforeItsClusterTellsAnotherVersion) {
@@ -81,7 +81,7 @@ TEST_F(ReplayerSchemaTest, ATableIsGoneBeforeItsClusterTellsAnotherVersion) {
     owe(order);
     start();
     loop.until([this] { return paid(); });
-    EXPECT_EQ(replayer->counts().set_aside, 0U);
+    EXPECT_EQ(replayer->counts().rejected, 0U);
     EXPECT_EQ(now, made);
 }
 
@@ -101,7 +101,7 @@ TEST_F(ReplayerSchemaTest, ATableThatWasMadeAgainMeanwhileIsReadAgain) {
     owe(order);
     start();
     loop.until([this] { return paid(); });
-    EXPECT_EQ(replayer->counts().set_aside, 0U);
+    EXPECT_EQ(replayer->counts().rejected, 0U);
 }
 
 TEST_F(ReplayerSchemaTest, AResyncWaitsForANodeThatListsATableBeforeItServesIt) {
@@ -118,8 +118,8 @@ TEST_F(ReplayerSchemaTest, AResyncWaitsForANodeThatListsATableBeforeItServesIt) 
         refusal.what = message;
         refusals_left = options.retry.unclear_attempts + 1;
         owe(order);
-        loop.until([this] { return paid() || replayer->counts().set_aside > 0; });
-        ASSERT_EQ(replayer->counts().set_aside, 0U) << message;
+        loop.until([this] { return paid() || replayer->counts().rejected > 0; });
+        ASSERT_EQ(replayer->counts().rejected, 0U) << message;
         EXPECT_EQ(refusals_left, 0U) << message;
     }
 }
@@ -132,7 +132,7 @@ TEST_F(ReplayerSchemaTest, AResyncIsRejectedIfTheNodeNeverServesItsTable) {
     target.answer = [refusal](const auto&) -> Result<cql::Rows> { return fail(Error(refusal)); };
     owe(order);
     start();
-    loop.until([this] { return replayer->counts().set_aside == 1; });
+    loop.until([this] { return replayer->counts().rejected == 1; });
     EXPECT_NE(journal->set_aside_entries({}, 1).at(0).reason.find(refusal.what), std::string::npos);
 }
 
@@ -141,7 +141,7 @@ TEST_F(ReplayerSchemaTest, ARefusalThatNoSchemaChangeExplainsIsForGood) {
     source.answer = [](const auto&) -> Result<cql::Rows> { return fail(server_says(ErrorCode::invalid)); };
     owe(order);
     start();
-    loop.until([this] { return replayer->counts().set_aside == 1; });
+    loop.until([this] { return replayer->counts().rejected == 1; });
     EXPECT_EQ(source.asked.size(), 1U);
 }
 
@@ -152,7 +152,7 @@ TEST_F(ReplayerSchemaTest, NobodyOwesRowsOfATableThatBothHaveDropped) {
     owe(order);
     start();
     loop.until([this] { return paid(); });
-    EXPECT_EQ(replayer->counts().set_aside, 0U);
+    EXPECT_EQ(replayer->counts().rejected, 0U);
     EXPECT_TRUE(source.asked.empty());
 }
 

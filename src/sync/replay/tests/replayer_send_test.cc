@@ -83,7 +83,7 @@ TEST_F(ReplayerSendTest, OneEntryThatIsNotTakenHoldsUpNoOther) {
     start();
     await_owed(1);
     EXPECT_EQ(replayer->counts().statements, 100U);
-    EXPECT_EQ(replayer->counts().set_aside, 0U) << "time is the cure for what is unavailable";
+    EXPECT_EQ(replayer->counts().rejected, 0U) << "time is the cure for what is unavailable";
     target.on_send = [this] { answers_void(); };
     loop.until([this] { return paid(); });
 }
@@ -107,13 +107,13 @@ TEST_F(ReplayerSendTest, WhatReplicasFailAtWhileTheyTakeOthersIsSetAside) {
     await_owed(1);
     start();
     loop.until([this] { return replayer->counts().retries >= 10; });
-    EXPECT_EQ(replayer->counts().set_aside, 0U) << "they take nothing: it may be they";
-    for (int other = 100; replayer->counts().set_aside == 0; ++other) {
+    EXPECT_EQ(replayer->counts().rejected, 0U) << "they take nothing: it may be they";
+    for (int other = 100; replayer->counts().rejected == 0; ++other) {
         const auto accepted = replayer->counts().statements;
         owe_insert(other);
         loop.until([&] { return replayer->counts().statements > accepted; });
         const auto retries = target.sent_at.size();
-        loop.until([&] { return target.sent_at.size() > retries || replayer->counts().set_aside > 0; });
+        loop.until([&] { return target.sent_at.size() > retries || replayer->counts().rejected > 0; });
         ASSERT_LT(other, 120);
     }
     ASSERT_EQ(journal->set_aside_entries(kScope, 10).size(), 1U);
