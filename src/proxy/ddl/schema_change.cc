@@ -8,6 +8,7 @@
 
 #include <fmt/format.h>
 
+#include "base/inject.h"
 #include "cql/ddl/effect.h"
 #include "cql/language/parser.h"
 #include "cql/protocol/response_peeks.h"
@@ -17,6 +18,7 @@
 #include "proxy/shard/shard_services.h"
 #include "schema/schema_agreement.h"
 #include "schema/schema_there.h"
+#include "schema/table_orders.h"
 #include "sync/guard/acceptance.h"
 
 namespace penumbra::proxy {
@@ -301,6 +303,22 @@ Task<schema::MadeThere> Work::make(const Work* work, sync::Acceptance accepted, 
     co_return made;
 }
 
+/// A copy or repair may write what it has read from a dropped table into its successor. The resync waits for those
+/// writers, and removes their rows. It is pending before the client's response, as that of a TRUNCATE is.
+Task<void> resync_successor(const Work* work) {
+    const auto& [keyspace, name] = work->subject;
+    if (!work->context().owed_schema->was_emptied_since(keyspace, name, 0) || INJECT("proxy.trust_successor_table"))
+        co_return;
+    std::vector<schema::TableName> tables;
+    tables.emplace_back(keyspace, name);
+    const auto by = Deadline::in(Shard::here().clock(), work->shard->options().request_timeout);
+    const auto stored =
+        co_await schema::order_tables(work->context().range_orders, work->shard->router(), std::move(tables), by);
+    if (stored) co_return;
+    work->shard->log().warn("the resync request for a table is not on disk yet",
+                            {kv("table", keyspace + "." + name), kv("error", stored.error().what)});
+}
+
 /// Gives the other cluster a change that the primary has, or leaves it pending. Returns the client's error if that
 /// cluster refuses it and is an authority of the subject.
 Task<std::optional<Bytes>> Work::follow(const Work* work, sync::Acceptance accepted, schema::OwedSchemaChange change) {
@@ -308,6 +326,7 @@ Task<std::optional<Bytes>> Work::follow(const Work* work, sync::Acceptance accep
     const auto made = co_await make(work, accepted, change);
     // The change stays in flight until then, so that nothing takes the new schemas for a change by another hand.
     co_await see_schemas(work);
+    if (work->has_created_table && made.is_made()) co_await resync_successor(work);
     if (made.not_taken || (!made.is_made() && cql::ddl::is_kept(*work->statement) && !work->alters_missing_table())) {
         change.state = made.not_taken ? State::owed : State::refused;
         change.error = made.record.error;

@@ -118,6 +118,12 @@ TEST_F(SchemaKeeperTest, ChangesInTurnLeaveNothingPending) {
     EXPECT_EQ(asked_there().size(), 3U);
 }
 
+TEST_F(SchemaKeeperTest, ATableThatIsCreatedAgainIsPendingBeforeTheResponse) {
+    run(kDropTable);
+    run(kCreateTable);
+    EXPECT_GE(orders("settings"), 1U) << "a copy may still write rows of the dropped table";
+}
+
 TEST_F(SchemaKeeperTest, ARefusedChangeHoldsUpItsTableAloneUntilTheSchemaThereChanges) {
     world.target->on_request = [](const auto& one) {
         one.text == kDropTable ? one.server->error(one, ErrorCode::invalid) : change(one);
