@@ -103,6 +103,9 @@ Task<Status> Coordinator::load() {
 
     AWAIT_VALUE(const auto seen, book_.on_store(&StateStore::observations));
     for (const auto& [observation, at] : seen) surroundings_.evidence.observations->add(observation, at);
+    for (const auto& [id, migration] : book_.all()) {
+        if (!INJECT("control.forget_unsent_ttls")) surroundings_.evidence.observations->lose_unsent_ttls(id);
+    }
     surroundings_.evidence.floors->recall(Shard::here().clock().wall_micros());
     auto followed = co_await keep_shared_tables();
     if (followed) followed = co_await takeovers_.load();

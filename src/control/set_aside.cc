@@ -1,10 +1,15 @@
 #include "control/set_aside.h"
 
 #include <algorithm>
+#include <iterator>
 #include <limits>
+#include <set>
 
 #include <fmt/format.h>
 
+#include "base/inject.h"
+#include "cql/language/parser.h"
+#include "cql/protocol/requests.h"
 #include "cql/types/token.h"
 #include "sync/pending/effect.h"
 
@@ -42,6 +47,88 @@ Result<std::vector<sync::OwedResync>> read_rows(const journal::Journal& journal,
     return std::move(std::get<sync::OwedStatement>(owed).rows);
 }
 
+/// The types of the source are those that the application's values were bound as, on either side. May be null.
+cql::SchemaPtr schema_of_values(const Surroundings& with) {
+    const auto schema = with.source.schema();
+    return schema ? schema : with.target.schema();
+}
+
+/// Whether the statement inserts a row without cells into a table whose markers expire.
+bool may_set_hidden_ttl(const cql::Statement& part, const cql::Table& table, const sync::Observations& observations) {
+    const auto leaves_no_cell = [&table](const cql::Assignment& one) {
+        const auto* column = table.column(one.column);
+        const auto kind = column ? column->kind : cql::ColumnKind::regular;
+        return kind == cql::ColumnKind::partition_key || kind == cql::ColumnKind::clustering ||
+               one.value.is(cql::TermKind::null);
+    };
+    const auto has_seen = [&](sync::Observation::Kind kind) {
+        return observations.contains({kind, table.keyspace, table.name});
+    };
+    return part.kind == cql::StatementKind::insert && !part.json &&
+           std::ranges::all_of(part.assignments, leaves_no_cell) &&
+           (table.default_ttl > 0 || has_seen(sync::Observation::Kind::default_ttl) ||
+            has_seen(sync::Observation::Kind::marker_ttl));
+}
+
+/// The payload of one statement of `write`. `rows` are of its table.
+Bytes encode_alone(const sync::OwedStatement& write, std::string_view text, const std::vector<sync::OwedResync>& rows) {
+    const auto& table = rows.front();
+    Bytes frame, payload;
+    cql::encode_query(frame, {}, text, {.consistency = cql::Consistency::local_quorum});
+    if (const auto ttl = write.default_ttls.of(table.keyspace, table.table))
+        sync::DefaultTtls::append(payload, table.keyspace, table.table, *ttl);
+    sync::encode_owed_statement(write.acceptance, {}, {}, rows, frame, payload, sync::AddsToLists::no,
+                                write.for_both ? sync::ForBoth::yes : sync::ForBoth::no);
+    return payload;
+}
+
+struct KeyOnlyInserts {
+    std::vector<Bytes> payloads;
+    std::set<sync::OwedResync> rows;
+};
+
+/// Reads the disk. An unreadable entry has none, so that an operator can drop it.
+Result<KeyOnlyInserts> read_key_only_inserts(const journal::Journal& journal, journal::EntryId id,
+                                             const cql::Schema& schema, const sync::Observations& observations) {
+    KeyOnlyInserts inserts;
+    const auto payload = journal.read(id);
+    if (!payload) return inserts;
+    const auto owed = sync::decode_owed(payload.value());
+    const auto* write = owed ? std::get_if<sync::OwedStatement>(&owed.value()) : nullptr;
+    if (write == nullptr) return inserts;
+    const auto picture = sync::picture_of(owed.value(), &schema);
+    if (!picture) return inserts;
+    for (const auto& one : picture.value().statements) {
+        const auto statement = cql::parse(std::string_view(one.cql.empty() ? one.text : one.cql));
+        for (const auto& part : statement.parts()) {
+            std::vector<sync::OwedResync> rows;
+            std::ranges::copy_if(write->rows, std::back_inserter(rows), [&part](const sync::OwedResync& row) {
+                return row.table == part.table.name && (!part.table.qualified() || row.keyspace == part.table.keyspace);
+            });
+            const auto* table = rows.empty() ? nullptr : schema.table(rows.front().keyspace, rows.front().table);
+            if (table == nullptr || !may_set_hidden_ttl(part, *table, observations)) continue;
+            if (one.cql.empty() || (!statement.children.empty() && (statement.with.timestamp || statement.with.ttl))) {
+                return fail(Errc::unsupported,
+                            "it may set the TTL of a key-only row, which no read shows; run `penumbra rejected retry`");
+            }
+            inserts.payloads.push_back(encode_alone(*write, part.range.in(statement.text), rows));
+            inserts.rows.insert(rows.begin(), rows.end());
+        }
+    }
+    return inserts;
+}
+
+/// A failover takes the resync of a row for an unacknowledged write. It lists a range as at risk.
+Task<Status> resync_as_ranges(journal::Journal* journal, journal::EntryInfo entry, std::vector<sync::OwedResync> rows) {
+    for (const auto& row : rows) {
+        sync::OwedResync order{row.keyspace, row.table, {}, row.first_read, row.range};
+        if (!row.partition_key.empty()) order.range = sync::TokenRange::of(cql::murmur3_token(row.partition_key));
+        // After a failure the earlier requests stay, which does no harm.
+        AWAIT_OK(sync::append_resync(journal, entry.stream, entry.scope, order));
+    }
+    co_return ok();
+}
+
 }  // namespace
 
 Result<std::optional<routing::ScopeId>> SetAside::scope_of(const std::optional<std::string>& migration) const {
@@ -65,14 +152,32 @@ Task<Result<std::vector<SetAsideView>>> SetAside::list(std::optional<std::string
         auto name = name_of(entry.entry.scope);
         views.push_back({std::move(entry), std::move(name), std::nullopt, {}});
     }
-    // Of the source: types are those that the application's values were bound as, on either side.
-    auto schema = coordinator_.surroundings().source.schema();
-    if (!schema) schema = coordinator_.surroundings().target.schema();
+    auto schema = schema_of_values(coordinator_.surroundings());
     auto read = [&journal = journal_, views = std::move(views), schema = std::move(schema)]() mutable {
         return read_views(journal, std::move(views), schema);
     };
     auto done = co_await call_on(background_, std::move(read));
     co_return done;
+}
+
+Task<Result<std::vector<sync::OwedResync>>> SetAside::keep_key_only_inserts(journal::EntryInfo entry) {
+    const auto* migration = coordinator_.book().find(routing::ScopeId(entry.scope));
+    const bool is_for_shadow = migration != nullptr && routing::is_shadowed(migration->phase) &&
+                               stream_of(routing::primary_of(migration->phase)) != entry.stream;
+    const auto& with = coordinator_.surroundings();
+    auto schema = schema_of_values(with);
+    if (!is_for_shadow || !schema || INJECT("control.discard_marker_ttl")) co_return std::vector<sync::OwedResync>();
+    auto read = [&journal = journal_, id = entry.id, schema = std::move(schema), seen = with.evidence.observations] {
+        return read_key_only_inserts(journal, id, *schema, *seen);
+    };
+    AWAIT_VALUE(const auto inserts, call_on(background_, std::move(read)));
+    for (const auto& payload : inserts.payloads) {
+        // The TTL counts from the time of the client's write.
+        AWAIT_VALUE(const auto id,
+                    sync::append_entry(&journal_, entry.stream, entry.scope, payload, entry.appended_at));
+        journal_.release(id);
+    }
+    co_return std::vector<sync::OwedResync>(inserts.rows.begin(), inserts.rows.end());
 }
 
 Task<Status> SetAside::resync_instead(journal::SetAsideEntry entry) {
@@ -83,14 +188,7 @@ Task<Status> SetAside::resync_instead(journal::SetAsideEntry entry) {
     if (rows.value().empty())
         co_return fail(Errc::unsupported,
                        "the rows of this write are not known; run `penumbra verify --repair`, then drop it");
-    for (const auto& row : rows.value()) {
-        // A failover takes the resync of a row for an unacknowledged write. It lists a range as at risk.
-        sync::OwedResync order{row.keyspace, row.table, {}, row.first_read, row.range};
-        if (!row.partition_key.empty()) order.range = sync::TokenRange::of(cql::murmur3_token(row.partition_key));
-        auto durable = co_await sync::append_resync(&journal_, entry.entry.stream, entry.entry.scope, order);
-        // What was ordered before it stays: a resync more does no harm.
-        CO_TRY(std::move(durable));
-    }
+    AWAIT_OK(resync_as_ranges(&journal_, entry.entry, std::move(rows).value()));
     // Only now: in between both are owed.
     if (!journal_.drop_set_aside(id)) co_return fail(Errc::not_found, "it is no longer among the rejected writes");
     co_return ok();
@@ -99,11 +197,17 @@ Task<Status> SetAside::resync_instead(journal::SetAsideEntry entry) {
 Task<Status> SetAside::act(Action action, journal::SetAsideEntry entry) {
     const auto id = entry.entry.id;
     if (action == Action::resync) {
+        AWAIT_OK(keep_key_only_inserts(entry.entry));
         auto done = co_await resync_instead(std::move(entry));
         co_return done;
     }
     if (action == Action::drop) {
+        AWAIT_VALUE(auto kept, keep_key_only_inserts(entry.entry));
+        // Resyncs did not wait for the rejected write, so they may have left no tombstone over its rows.
+        AWAIT_OK(resync_as_ranges(&journal_, entry.entry, std::move(kept)));
         const routing::ScopeId scope(entry.entry.scope);
+        // The entry may be the range that would have sent them.
+        coordinator_.surroundings().evidence.observations->lose_unsent_ttls(scope);
         auto& book = coordinator_.book();
         const auto* migration = book.find(scope);
         const bool of_primary = migration && stream_of(routing::primary_of(migration->phase)) == entry.entry.stream;

@@ -41,6 +41,9 @@ struct SetAsideReport {
 /// What an operator can do with owed writes that a cluster refused for good: see them, offer them again, have their
 /// rows made equal by reading, or give them up. Lives on the control shard; reads the journal on the background shard.
 /// Every order that changes something is in the audit log.
+///
+/// No read shows the TTL of a key-only row, so neither a resync nor a verify can replace its INSERT. resync() and
+/// drop() leave each such INSERT pending for a shadow, as a statement of its own.
 class SetAside {
   public:
     SetAside(journal::Journal& journal, Coordinator& coordinator, Shard& background)
@@ -59,6 +62,8 @@ class SetAside {
     enum class Action : std::uint8_t { retry, resync, drop };
     Task<Result<SetAsideReport>> carry_out(Action action, SetAsideOrder order);
     Task<Status> act(Action action, journal::SetAsideEntry entry);
+    /// Returns the rows of the INSERTs that stay pending.
+    Task<Result<std::vector<sync::OwedResync>>> keep_key_only_inserts(journal::EntryInfo entry);
     Task<Status> resync_instead(journal::SetAsideEntry entry);
     Result<std::optional<routing::ScopeId>> scope_of(const std::optional<std::string>& migration) const;
     std::string name_of(std::uint32_t scope) const;

@@ -10,6 +10,20 @@ namespace penumbra::control {
 
 using routing::ScopeId;
 
+namespace {
+
+/// The scope's tables whose key-only rows expire. All rows if no such table is known.
+sync::Extent tables_with_locks(const sync::Observations& observations, const routing::Scope& scope) {
+    sync::Extent rows;
+    for (const auto& [one, at] : observations.all()) {
+        if (one.kind == sync::Observation::Kind::marker_ttl && scope.covers_table(one.keyspace, one.table))
+            rows = rows | sync::Extent::of_table({one.keyspace, one.table});
+    }
+    return rows.empty() ? sync::Extent::all() : rows;
+}
+
+}  // namespace
+
 Task<void> StateWatch::store_observations(bool is_last) {
     if (!is_last && Shard::here().now() < store_observations_at_) co_return;
     surroundings_.evidence.floors->record_strays(book_.epoch.value(), Shard::here().clock().wall_micros());
@@ -129,12 +143,16 @@ void StateWatch::see_lost_ttls() {
     constexpr std::int64_t kClockTolerance = 5;
     const auto now = Shard::here().clock().wall_micros() / 1'000'000;
     auto& observations = *surroundings_.evidence.observations;
+    // It asks under the lock of the observations, so a write that comes meanwhile adds its observation again.
+    observations.erase_if([&](const sync::Observation& one) {
+        return one.kind == sync::Observation::Kind::unsent_ttls && !surroundings_.owed.has_unsent_ttls(now);
+    });
     for (const auto& [loss, last_expiry] : observations.of_table(sync::Observation::Kind::lost_ttls, {}, {})) {
         const auto* migration = book_.find(loss.scope);
         if (migration != nullptr && routing::is_shadowed(migration->phase)) {
             if (now <= last_expiry + kClockTolerance) continue;
-            book_.note(loss.scope,
-                       event::WritesLost{"rows were resynced without their TTL while the journal was full"});
+            book_.note(loss.scope, event::WritesLost{"rows were resynced without their TTL while the journal was full",
+                                                     false, tables_with_locks(observations, migration->scope)});
         }
         observations.erase(loss);
         surroundings_.owed.forget_lost_ttls(loss.scope);

@@ -165,7 +165,7 @@ void Assessment::assess_shadow() {
         pending.oldest_appended_at == 0 ? 0 : std::max<WallMicros>(facts_.now - pending.oldest_appended_at, 0);
     const double seconds = static_cast<double>(age) / 1e6;
     health_.rpo_seconds = seconds;
-    const bool is_stuck = pending.set_aside > 0 || facts_.awaits_table || facts_.awaits_roles ||
+    const bool is_stuck = pending.set_aside > 0 || facts_.awaits_table || facts_.awaits_roles || facts_.lost_ttls > 0 ||
                           (pending.entries > 0 && state_of(shadow_) != ClusterState::up);
     health_.sync = seconds >= kInStepSeconds || is_stuck ? SyncState::behind : SyncState::in_step;
 }

@@ -175,6 +175,7 @@ class OwedWrites {
     /// See sync::KeyOnlyEnds.
     virtual std::uint64_t lost_ttls(routing::ScopeId) const { return 0; }
     virtual void forget_lost_ttls(routing::ScopeId) {}
+    virtual bool has_unsent_ttls(std::int64_t /*now_seconds*/) const { return false; }
     /// See sync::WorkOptions::late_list_write. Any thread.
     virtual std::optional<std::int64_t> late_list_write(routing::Side, routing::ScopeId,
                                                         const sync::OwedResync&) const {
@@ -235,6 +236,7 @@ class JournalOwed final : public OwedWrites {
     sync::Extent rejected_rows(routing::Side shadow, routing::ScopeId scope) const override;
     std::uint64_t lost_ttls(routing::ScopeId scope) const override { return ranges_.ends().lost(scope); }
     void forget_lost_ttls(routing::ScopeId scope) override { ranges_.ends().forget_losses(scope); }
+    bool has_unsent_ttls(std::int64_t now) const override { return ranges_.ends().has_unsent_ttls(now); }
     std::optional<std::int64_t> late_list_write(routing::Side side, routing::ScopeId scope,
                                                 const sync::OwedResync& row) const override;
     void forget(routing::Side side, routing::ScopeId scope) override;

@@ -140,6 +140,35 @@ TEST_F(SetAsideTest, ResyncOwesTheRowsInstead) {
     });
 }
 
+TEST_F(SetAsideTest, OnlyTheLockOfADroppedBatchStaysPending) {
+    with_world([this](World& world, SetAside& set_aside) -> Task<void> {
+        const auto shadowed = co_await world.take_to("acme", routing::Phase::shadow_async);
+        EXPECT_TRUE(shadowed);
+        auto& observations = *world.coordinator->surroundings().evidence.observations;
+        for (const auto* table : {"orders", "settings"})
+            observations.add({sync::Observation::Kind::marker_ttl, "shop", table}, 1);
+        Bytes frame, payload;
+        cql::encode_query(frame, {},
+                          "BEGIN BATCH INSERT INTO orders (system_domain_id, id, total) VALUES ('a', 1, 2); "
+                          "INSERT INTO settings (id) VALUES (7) USING TTL 60; APPLY BATCH",
+                          {.timestamp = 1000});
+        const std::vector<sync::OwedResync> rows{{"shop", "orders", {Byte{'a'}}},
+                                                 {"shop", "settings", {Byte{0}, Byte{0}, Byte{0}, Byte{7}}}};
+        sync::encode_owed_statement(sync::testing::kAccepted, "shop", {}, rows, frame, payload);
+        const auto id = co_await refused(journal_.get(), world.migration("acme").id.value(), payload);
+        const auto written_at = journal_->set_aside_entry(journal::EntryId(id))->entry.appended_at;
+        SetAsideOrder all;
+        const auto report = co_await set_aside.drop(all);
+        EXPECT_THAT(report.value().done, ElementsAre(id));
+        const auto pending = journal_->owed(1, 10);
+        EXPECT_THAT(pending, SizeIs(2)) << "the INSERT, and the resync of its row";
+        EXPECT_EQ(pending.at(0).appended_at, written_at);
+        const auto kept = sync::decode_owed(journal_->read(pending.at(0).id).value());
+        EXPECT_EQ(sync::picture_of(kept.value(), nullptr).value().script(),
+                  "INSERT INTO shop.settings (id) VALUES (7) USING TTL 60 AND TIMESTAMP 1000;\n");
+    });
+}
+
 TEST_F(SetAsideTest, DropLeavesATrace) {
     with_world([this](World& world, SetAside& set_aside) -> Task<void> {
         const auto acme = world.migration("acme").id.value();

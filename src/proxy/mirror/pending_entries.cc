@@ -261,11 +261,15 @@ void PendingEntries::note_row_marker_expiries() const {
             }
             const auto of_frame = request_.is_conditional() ? micros : request_.write_timestamp();
             const auto written = oldest_timestamp(*piece.plan, piece.values, of_frame).value_or(of_frame);
-            if (expiries.add(rows, is_applied ? std::optional(written) : std::nullopt, now)) continue;
+            const bool fits = expiries.add(rows, is_applied ? std::optional(written) : std::nullopt, now);
+            if (rows.expires == 0 || (fits && !is_applied) || INJECT("proxy.lose_ttl_silently")) continue;
+            constexpr std::int64_t kStep = 10;  // seconds; each new value is a write to the state
+            auto& observations = *shard_.context().observations;
+            observations.add({sync::Observation::Kind::marker_ttl, part.keyspace, part.table}, micros);
             for (const auto scope : pending_scopes(request_)) {
-                if (INJECT("proxy.lose_ttl_silently")) break;
-                expiries.lose(scope);
-                shard_.context().observations->add(sync::Observation::lost_ttls_of(scope), rows.expires);
+                if (!fits) expiries.lose(scope);
+                const auto of_scope = fits ? sync::Observation::unsent_ttls_of : sync::Observation::lost_ttls_of;
+                observations.add(of_scope(scope), (rows.expires / kStep + 1) * kStep);
             }
         }
     }

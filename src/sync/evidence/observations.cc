@@ -20,7 +20,8 @@ std::int64_t resolution_of(Observation::Kind kind) {
     if (kind == late_write) return Observations::kLateWriteResolution;
     const bool is_exact = kind == future_cells_on_source || kind == future_cells_on_target || kind == preloaded ||
                           kind == copied_to_source || kind == purged_until || kind == lost_ttls ||
-                          kind == stray_on_source || kind == stray_on_target || kind == clock_lead;
+                          kind == stray_on_source || kind == stray_on_target || kind == clock_lead ||
+                          kind == unsent_ttls;
     return is_exact ? 1 : Observations::kResolution;
 }
 
@@ -90,6 +91,14 @@ Observations::Seen Observations::of_table(Observation::Kind kind, const std::str
         return one.first.kind != kind || one.first.keyspace != keyspace || one.first.table != table;
     };
     return {first, std::find_if(first, seen_.end(), is_other)};
+}
+
+void Observations::lose_unsent_ttls(routing::ScopeId scope) {
+    const std::lock_guard lock(mutex_);
+    const auto unsent = seen_.extract(Observation::unsent_ttls_of(scope));
+    if (!unsent) return;
+    put(Observation::lost_ttls_of(scope), unsent.mapped());
+    changed_.notify();
 }
 
 void Observations::erase(const Observation& observation) {

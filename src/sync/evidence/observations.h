@@ -51,6 +51,8 @@ struct Observation {
         stray_on_source = 22,
         stray_on_target = 23,
         clock_lead = 24,  ///< A client's clock was ahead. The shape is an upper bound, in seconds.
+        /// Only KeyOnlyEnds has some TTLs of the scope. The value is an upper bound of their last expiry, in seconds.
+        unsent_ttls = 25,
     };
     Kind kind = Kind::unmergeable_read;
     std::string keyspace;
@@ -83,6 +85,7 @@ struct Observation {
     /// Says that the unknown TTLs of `scope` are among those of the default scope.
     static Observation overflow_of(Kind kind, routing::ScopeId scope) { return {kind, {}, {}, {}, scope}; }
     static Observation lost_ttls_of(routing::ScopeId scope) { return {Kind::lost_ttls, {}, {}, {}, scope}; }
+    static Observation unsent_ttls_of(routing::ScopeId scope) { return {Kind::unsent_ttls, {}, {}, {}, scope}; }
     auto operator<=>(const Observation&) const = default;
 };
 
@@ -110,6 +113,8 @@ class Observations {
     bool may_have_purged(const std::string& keyspace, const std::string& table, std::int64_t since) const;
     /// Those of that kind and table, with any shape and scope.
     Seen of_table(Observation::Kind kind, const std::string& keyspace, const std::string& table) const;
+    /// Turns the scope's Kind::unsent_ttls into Kind::lost_ttls, because no resync will send them.
+    void lose_unsent_ttls(routing::ScopeId scope);
     void erase(const Observation& observation);
     void erase_if(const std::function<bool(const Observation&)>& matches);
     Seen all() const;

@@ -51,6 +51,12 @@ std::vector<KeyOnlyEnds::Insert> KeyOnlyEnds::unsent(const OwedResync& rows) con
     return inserts;
 }
 
+bool KeyOnlyEnds::has_unsent_ttls(std::int64_t now_seconds) const {
+    const std::scoped_lock lock(mutex_);
+    return std::ranges::any_of(
+        ends_, [=](const auto& one) { return one.second.unsent_timestamp && one.second.expires > now_seconds; });
+}
+
 void KeyOnlyEnds::mark_sent(const OwedResync& rows, std::span<const Insert> sent) {
     const std::scoped_lock lock(mutex_);
     for (const auto& one : sent) {

@@ -19,7 +19,8 @@
 namespace penumbra::sync {
 
 /// The expiries of key-only rows, such as locks, that were written while range resyncs stood for all writes. Neither a
-/// SELECT nor such a resync request shows them. In memory only. Any thread.
+/// SELECT nor such a resync request shows them. They are in memory only, so Observation::Kind::unsent_ttls tells the
+/// next process or leader that it lacks them. Any thread.
 class KeyOnlyEnds {
   public:
     /// `most`: rows. Past it the end of a further one is not known.
@@ -37,6 +38,8 @@ class KeyOnlyEnds {
     bool add(const OwedResync& row, std::optional<std::int64_t> timestamp, std::int64_t now_seconds);
     /// Those in a table or a token range that the shadow has yet to get.
     std::vector<Insert> unsent(const OwedResync& rows) const;
+    /// Whether a shadow has yet to get a TTL that ends after that time.
+    bool has_unsent_ttls(std::int64_t now_seconds) const;
     /// `sent` is a result of unsent(). A row that was inserted again since stays unsent.
     void mark_sent(const OwedResync& rows, std::span<const Insert> sent);
     /// These rows were written in another way, and live by that: a row, a partition or a table.

@@ -189,6 +189,9 @@ Task<Status> Resync::send_inserts(ShapePtr shape, OwedResync range, KeyOnlyEnds*
         for (auto& write : plan.writes) writes->push_back({shape, one.key, std::move(write)});
     }
     AWAIT_OK(work.to.write_all(std::move(writes)));
+    // The comparison would find these rows equal.
+    if (work.report.refused > 0 && !INJECT("sync.forget_refused_renewal"))
+        co_return fail(Errc::conflict, "the shadow refuses the INSERT of a key-only row of " + shape->cql_name());
     ends->mark_sent(range, inserts);
     co_return ok();
 }

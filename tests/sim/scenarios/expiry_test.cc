@@ -77,6 +77,24 @@ void write_lock(Scenario& scenario, std::string_view statement, std::string_view
     ASSERT_TRUE(client.execute({fmt::format("{} WHERE tenant_id = 'acme' AND name {}", statement, name)}));
 }
 
+/// A TTL of 0 means none.
+void insert_lock(Scenario& scenario, int name, int ttl) {
+    Client client(scenario.deployment().contact_points());
+    ASSERT_TRUE(client.execute(
+        {fmt::format("INSERT INTO shop.locks (tenant_id, name) VALUES ('acme', {}) USING TTL {}", name, ttl)}));
+}
+
+/// Cuts the links to the target, and writes until token ranges stand for writes. Requires `small_quota`.
+void exceed_quota(Scenario& scenario) {
+    auto& world = scenario.world();
+    world.explain_differences();
+    scenario.set_links(Side::target, network::cut);
+    auto& partition = scenario.partition("acme");
+    Dice dice(1);
+    for (int count = 0; count < 30; ++count)
+        ASSERT_TRUE(world.session.write(partition, large_insertion(partition.table(), 1, dice), dice));
+}
+
 std::string failover_report(Scenario& scenario) {
     return scenario.world().command({"failover", "--all", "--to", "target", "--dry-run", "-o", "json"}).output;
 }
@@ -364,12 +382,7 @@ TEST(Expiry, ALockWhoseTtlWasLostEndsAfterARestart) {
         auto& world = scenario.world();
         restart_with(scenario, {.row_marker_expiries = 1});
         move_locks(scenario, 0, 0, Phase::shadow_sync);
-        world.explain_differences();
-        scenario.set_links(Side::target, network::cut);
-        auto& partition = scenario.partition("acme");
-        Dice dice(1);
-        for (int count = 0; count < 30; ++count)
-            ASSERT_TRUE(world.session.write(partition, large_insertion(partition.table(), 1, dice), dice));
+        exceed_quota(scenario);
         Client client(scenario.deployment().contact_points());
         for (const int name : {1, 2}) {
             ASSERT_TRUE(client.execute(
@@ -393,12 +406,7 @@ TEST(Expiry, ALockThatIsRenewedPastTheQuotaLivesOnTheShadow) {
                 {fmt::format("INSERT INTO shop.locks (tenant_id, name) VALUES ('acme', {}) USING TTL {}", name, ttl)}));
         };
         for (const int name : {1, 2, 3}) insert(name, 90);
-        world.explain_differences();
-        scenario.set_links(Side::target, network::cut);
-        auto& partition = scenario.partition("acme");
-        Dice dice(1);
-        for (int count = 0; count < 30; ++count)
-            ASSERT_TRUE(world.session.write(partition, large_insertion(partition.table(), 1, dice), dice));
+        exceed_quota(scenario);
         insert(1, 600);
         insert(2, 0);
         scenario.set_links(Side::target, network::open);
@@ -429,6 +437,66 @@ TEST(Expiry, ARenewalThatTheShadowRefusesIsRejected) {
         scenario.set_links(Side::target, network::cut);
         std::this_thread::sleep_for(Seconds(60));
         EXPECT_EQ(target.read("SELECT name FROM shop.locks").value().print(), "(1)");
+    });
+}
+
+TEST(Expiry, ARejectedRenewalOutlastsResyncAndDrop) {
+    Scenario::play({}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        auto& target = world.site(Side::target).cluster();
+        move_locks(scenario, 0, 0, Phase::shadow_sync);
+        world.explain_differences();
+        const auto discard_renewal = [&](int name, const Words& command) {
+            insert_lock(scenario, name, 40);
+            target.refuse_statements_with("INSERT INTO shop.locks");
+            insert_lock(scenario, name, 600);
+            Scenario::await("the rejection", Seconds(10), [&] { return scenario.migration("acme").rejected == 1; });
+            target.refuse_statements_with("");
+            succeed(world, command);
+            Scenario::await("the replay", Seconds(5), [&] { return scenario.migration("acme").pending == 0; });
+        };
+        discard_renewal(1, {"rejected", "resync", "acme"});
+        discard_renewal(2, {"rejected", "drop", "acme", "--all", "--confirm", "acme"});
+        // No verify may copy the locks again.
+        scenario.set_links(Side::target, network::cut);
+        std::this_thread::sleep_for(Seconds(60));
+        EXPECT_EQ(rows_on_target(scenario), 2U);
+        std::this_thread::sleep_for(Seconds(550));
+        EXPECT_EQ(rows_on_target(scenario), 0U);
+    });
+}
+
+TEST(Expiry, ARenewalThatARestartLosesLeavesNoShadowInStep) {
+    Scenario::play({"small_quota"}, [](Scenario& scenario) {
+        move_locks(scenario, 0, 0, Phase::shadow_sync);
+        insert_lock(scenario, 1, 0);
+        exceed_quota(scenario);
+        insert_lock(scenario, 1, 120);
+        ASSERT_TRUE(scenario.deployment().stop(scenario.deployment().proxies().front()));
+        scenario.set_links(Side::target, network::open);
+        scenario.deployment().start_all();
+        Scenario::await("the replay", Seconds(60), [&] { return scenario.migration("acme").pending == 0; });
+        EXPECT_THAT(failover_report(scenario), testing::Not(testing::HasSubstr(R"("verdict":"safe")")));
+        for (int poll = 0; poll < 30; ++poll) {
+            const bool is_in_step = scenario.migration("acme").sync == "in_step";
+            ASSERT_TRUE(!is_in_step || rows_on_target(scenario) == 0);
+            std::this_thread::sleep_for(Seconds(5));
+        }
+    });
+}
+
+TEST(Expiry, ARenewalPastTheQuotaThatTheShadowRefusesIsRejected) {
+    Scenario::play({"small_quota"}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        move_locks(scenario, 0, 0, Phase::shadow_sync);
+        insert_lock(scenario, 1, 0);
+        exceed_quota(scenario);
+        insert_lock(scenario, 1, 600);
+        world.site(Side::target).cluster().refuse_statements_with("INSERT INTO shop.locks");
+        scenario.set_links(Side::target, network::open);
+        Scenario::await("the rejection", Seconds(120), [&] { return scenario.migration("acme").rejected == 1; });
+        succeed(world, {"rejected", "drop", "acme", "--all", "--confirm", "acme"});
+        EXPECT_GT(cli::count(scenario.get("/v1/migrations/acme"), "health/at_risk"), 0U);
     });
 }
 

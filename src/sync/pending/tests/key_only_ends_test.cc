@@ -90,6 +90,10 @@ TEST_F(KeyOnlyEndsTest, AnAppliedInsertIsUnsentUntilItsLatestFormIsSent) {
     ASSERT_EQ(second.size(), 1U);
     EXPECT_EQ(second.front().expires, 200);
     EXPECT_TRUE(ends_.unsent({"ks", "other", {}}).empty());
+    EXPECT_TRUE(ends_.has_unsent_ttls(199));
+    EXPECT_FALSE(ends_.has_unsent_ttls(200));
+    ends_.mark_sent(table, second);
+    EXPECT_FALSE(ends_.has_unsent_ttls(11));
 }
 
 TEST_F(KeyOnlyEndsTest, LostTtlsCountForTheirScope) {
