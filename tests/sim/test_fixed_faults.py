@@ -732,6 +732,17 @@ ROUNDS = {
         "counters cold_table",
         "create_first:133867 rollout:21414 wait:859451 cluster_killed:594746 writes_refused:817387 link_outage:130825",
     ),
+    "a_dropped_renewal_of_a_lock_reaches_the_shadow": (
+        17000346,
+        "key_only_tables ttl_locks",
+        "create_first:824627 writes_refused:32551 run:17626 rejected_drop:76189",
+    ),
+    "a_copy_leaves_no_rows_in_a_table_that_was_created_again": (
+        17000169,
+        "fleet statics shared_tables table_moves",
+        "proxy_killed:266299 create_first:293638 rollout:813918 create:404000 rollout_cancel:20716 run:535493 "
+        "wait:541735 rollout:609863 recreate_table:976212",
+    ),
 }
 
 
