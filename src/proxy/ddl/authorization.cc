@@ -11,6 +11,7 @@
 #include "cql/protocol/error_message.h"
 #include "cql/types/type.h"
 #include "proxy/client/backend_reply.h"
+#include "proxy/client/login_checks.h"
 #include "proxy/shard/shard_services.h"
 
 namespace penumbra::proxy {
@@ -103,9 +104,16 @@ Task<std::optional<Bytes>> refusal_by(ShardServices* shard, ClientPtr client, ro
     const auto cluster = routing::to_string(side);
     const auto rights = co_await rights_on(shard, side, login);
     if (!rights) {
-        const bool is_refused = cql::has_code(rights.error(), cql::ErrorCode::bad_credentials);
-        if (is_refused) client->review_login();
-        co_return error_frame(client->version(), is_refused ? cql::ErrorCode::unauthorized : cql::ErrorCode::overloaded,
+        auto code = cql::ErrorCode::overloaded;
+        if (cql::has_code(rights.error(), cql::ErrorCode::bad_credentials)) {
+            const auto given =
+                client->identity().login(routing::primary_of(shard->router()->default_phase()), Role::primary);
+            bool is_old = false;
+            if (given) is_old = co_await is_outdated(shard, given, client->version());
+            // The connection turns bad_credentials into an error that drivers retry: see review_login().
+            code = is_old ? cql::ErrorCode::bad_credentials : cql::ErrorCode::unauthorized;
+        }
+        co_return error_frame(client->version(), code,
                               fmt::format("this statement requires a permission of {} on the {} cluster, which cannot "
                                           "be checked: {}. It was not executed",
                                           login->user, cluster, rights.error().what));

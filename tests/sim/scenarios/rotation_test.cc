@@ -96,6 +96,26 @@ TEST(Rotation, AnOldConnectionDelaysASwitchAndNoFailover) {
     });
 }
 
+TEST(Rotation, ASchemaChangeWithAnOldPasswordIsRetriedLikeAnyRequest) {
+    Scenario::play({"logins"}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        succeed(world, {"roles", "copy"});
+        scenario.begin("acme", Phase::target_primary);
+        const auto run_on_both = [&world](const std::string& statement) {
+            for (const auto side : routing::kSides) world.site(side).execute(statement);
+        };
+        run_on_both("CREATE ROLE builder WITH LOGIN = true AND SUPERUSER = true AND PASSWORD = 'first'");
+        Login login{"builder", "first"};
+        Client client(scenario.deployment().contact_points(), &login);
+        ASSERT_TRUE(client.execute({scenario.partition("birch").select()}));
+        run_on_both("ALTER ROLE builder WITH PASSWORD = 'second'");
+        login.password = "second";
+        std::this_thread::sleep_for(Seconds(3));
+        const auto result = client.execute({"ALTER TABLE shop.orders WITH comment = 'rotated'"});
+        EXPECT_TRUE(result) << result.error().what;
+    });
+}
+
 TEST(Rotation, AnIdleClientKeepsItsConnections) {
     Scenario::play({"logins"}, [](Scenario& scenario) {
         succeed(scenario.world(), {"roles", "copy"});
