@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "cli/text/json_view.h"
+#include "sim/os/simulation.h"
 #include "sim/steps/place.h"
 
 namespace penumbra::sim::rounds {
@@ -141,11 +142,17 @@ void with_drafts(World& world, Dice& dice, Words before, const std::function<voi
     const Drafts drafts{world, *world.view.owner_of("drafts", "notes", tenant),
                         fmt::format("drafts{}", dice.between(100'000, 999'999)), tables.literal_of(tenant)};
     world.older_files = {};  // An older schema would be another fault.
-    if (world.session.send_ddl(tables.keyspace_definition(drafts.name)) != Outcome::applied) return;
+    const auto set_up = [&world, began = elapsed()](const std::string& statement) {
+        const bool is_applied = world.session.send_ddl(statement) == Outcome::applied;
+        if (!is_applied && world.disturbances.was_calm_since(began))
+            world.history.violate({"needless_error", statement + " failed without a fault"});
+        return is_applied;
+    };
+    if (!set_up(tables.keyspace_definition(drafts.name))) return;
     before.insert(before.begin(),
                   fmt::format("CREATE TABLE {{0}}.notes (tenant_id {}, id int, n int, PRIMARY KEY (tenant_id, id))",
                               tables.tenant_type()));
-    if (std::ranges::all_of(before, [&](const std::string& statement) { return drafts.send(statement); })) {
+    if (std::ranges::all_of(before, [&](const std::string& statement) { return set_up(drafts.bind(statement)); })) {
         std::this_thread::sleep_for(kLongestBuild + kLateWrites);
         change(drafts);
     }
