@@ -56,6 +56,9 @@ class Coordinator {
     Task<Result<Migration>> set_purpose(std::string name, Purpose purpose, bool dry_run, std::string by = {}) {
         return scopes_.set_purpose(std::move(name), purpose, dry_run, std::move(by));
     }
+    Task<Result<std::set<TableName>>> take_tables(std::vector<std::string> patterns, bool dry_run, std::string by) {
+        return scopes_.take_tables(std::move(patterns), dry_run, std::move(by));
+    }
     Status check_removal(const Migration& migration) const { return scopes_.check_removal(migration); }
     Task<Result<Migration>> remove(std::string name, std::string by = {}) {
         return scopes_.remove(std::move(name), std::move(by));

@@ -158,6 +158,30 @@ std::vector<cql::Function> functions_back(routing::Side side, const cql::Schema&
     return functions;
 }
 
+/// The tables with the protections that they have on `to` after a copy. The translation decides, as it does for the
+/// copy.
+cql::Schema twins_after_copy(const std::vector<const cql::Table*>& tables, const cql::Schema& to,
+                             const cql::ddl::Dialect& dialect) {
+    const auto takes = [&dialect](const std::string& change) {
+        return cql::ddl::translate("ALTER TABLE t " + change, dialect, {}).changes.empty();
+    };
+    const bool takes_masks = takes("ALTER c MASKED WITH DEFAULT");
+    const bool takes_row_ttl = takes("TTL c");
+    const bool takes_encryption = takes("WITH scylla_encryption_options = {'key_provider': 'any'}");
+    cql::Schema twins;
+    for (const auto* table : tables) {
+        const auto* there = to.table(table->keyspace, table->name);
+        auto twin = there ? *there : *table;
+        twin.masks = table->masks;
+        if (!takes_masks) twin.masks.clear();
+        if (twin.row_ttl_column.empty()) twin.row_ttl_column = table->row_ttl_column;
+        if (!takes_row_ttl) twin.row_ttl_column.clear();
+        if (!takes_encryption) twin.options.erase("scylla_encryption_options");
+        twins.add_table(std::move(twin));
+    }
+    return twins;
+}
+
 }  // namespace
 
 SchemaCopy::SchemaCopy(Context context, routing::Side primary, std::function<routing::RouterPtr()> router)
@@ -189,7 +213,7 @@ Task<Result<SchemaCopy::Difference>> SchemaCopy::diff() {
     Difference found;
     found.from = from_;
     found.problems = problems(schemas);
-    for (const auto& statement : statements_back(schemas))
+    for (const auto& statement : statements_back(schemas, {}))
         found.problems.push_back(fmt::format("the {} lacks: {}", routing::to_string(from_), statement));
     for (const auto& function : functions_back(to_, *schemas.to, *schemas.from, *router_(), *context_.owed_schema)) {
         found.problems.push_back(fmt::format("the {} lacks the {} {}.{}", routing::to_string(from_),
@@ -208,7 +232,7 @@ Task<Result<cql::ddl::SchemaDetails>> SchemaCopy::read_details() {
     return read_functions(from_session_.get());
 }
 
-Task<Result<SchemaCopy::Report>> SchemaCopy::copy(DryRun dry_run) {
+Task<Result<SchemaCopy::Report>> SchemaCopy::copy(DryRun dry_run, TableNames taken) {
     const auto turn_by = Deadline::in(Shard::here().clock(), context_.request_timeout);
     const auto turn = co_await context_.schema_turns->take(turn_by);
     if (!turn) co_return fail(Errc::overloaded, "a schema change by an application is in progress; try again");
@@ -217,7 +241,7 @@ Task<Result<SchemaCopy::Report>> SchemaCopy::copy(DryRun dry_run) {
     Report report;
     report.from = from_;
     auto statements = cql::ddl::missing_statements(*schemas.from, *schemas.to, keyspaces_of(*schemas.from), details);
-    auto back = statements_back(schemas);
+    auto back = statements_back(schemas, taken);
     const auto functions = functions_back(to_, *schemas.to, *schemas.from, *router_(), *context_.owed_schema);
     if (!functions.empty()) {
         AWAIT_VALUE(const auto bodies, read_functions(to_session_.get()));
@@ -229,6 +253,8 @@ Task<Result<SchemaCopy::Report>> SchemaCopy::copy(DryRun dry_run) {
         }
     }
     if (dry_run == DryRun::yes) {
+        const auto tables = sync::tables_in_scope(*schemas.from, {}, {});
+        report.left = accepted_.problems(tables, twins_after_copy(tables, *schemas.to, dialect_of(*to_session_)));
         report.not_carried = not_carried(schemas);
         co_await plan_all(to_, std::move(statements), schemas.from, &report);
         co_await plan_all(from_, std::move(back), schemas.to, &report);
@@ -242,20 +268,24 @@ Task<Result<SchemaCopy::Report>> SchemaCopy::copy(DryRun dry_run) {
     co_return report;
 }
 
-std::vector<std::string> SchemaCopy::statements_back(const Schemas& schemas) const {
+std::vector<std::string> SchemaCopy::statements_back(const Schemas& schemas, const TableNames& taken) const {
     const auto router = router_();
+    const auto functions = functions_back(to_, *schemas.to, *schemas.from, *router, *context_.owed_schema);
     const auto statements_for = [&](bool base_exists) {
         const auto is_wanted = [&](const cql::Table& table) {
             const auto& base = table.is_view ? table.base : table.name;
             // A pending change may be the DROP that the table has missed.
             return (schemas.from->table(table.keyspace, base) != nullptr) == base_exists &&
                    !context_.owed_schema->concerns(to_, table.keyspace, base) &&
-                   is_shadowed_primary(to_, *router, table.keyspace, base);
+                   (taken.contains({table.keyspace, base}) || is_shadowed_primary(to_, *router, table.keyspace, base));
         };
         std::set<std::string> keyspaces;
         for (const auto* table : schemas.to->tables()) {
             if (!schemas.to->is_servers_own(*table) && is_wanted(*table)) keyspaces.insert(table->keyspace);
         }
+        // A function may use a type that no table does.
+        for (const auto& function : base_exists ? std::vector<cql::Function>() : functions)
+            keyspaces.insert(function.keyspace);
         // A pending change is refused until the cluster has its keyspace and types.
         for (const auto& change : base_exists ? std::vector<OwedSchemaChange>() : context_.owed_schema->list(from_)) {
             const auto object = object_of(cql::parse(change.statement), change.keyspace);

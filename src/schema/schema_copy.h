@@ -2,6 +2,7 @@
 
 #include <functional>
 #include <memory>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -51,8 +52,10 @@ class SchemaCopy {
 
     Task<Result<Difference>> diff();
     enum class DryRun : std::uint8_t { no, yes };
+    using TableNames = std::set<std::pair<std::string, std::string>>;
     /// In turn with applications' schema changes. A step that is refused does not keep the others from being made.
-    Task<Result<Report>> copy(DryRun dry_run);
+    /// The primary also gets the `taken` tables, which the router of a dry run still leaves out.
+    Task<Result<Report>> copy(DryRun dry_run, TableNames taken = {});
 
   private:
     struct Schemas {
@@ -64,7 +67,7 @@ class SchemaCopy {
     std::vector<std::string> problems(const Schemas& schemas) const;
     std::vector<std::string> not_carried(const Schemas& schemas) const;
     /// The statements for the tables, indexes and views that only `to_` has, and whose shadow is `from_`.
-    std::vector<std::string> statements_back(const Schemas& schemas) const;
+    std::vector<std::string> statements_back(const Schemas& schemas, const TableNames& taken) const;
     /// Adds the steps that make_all() would take.
     Task<void> plan_all(routing::Side side, std::vector<std::string> statements, cql::SchemaPtr tables, Report* report);
     /// Sends all statements to one node, which therefore knows what each depends on. They describe `tables`.

@@ -88,8 +88,8 @@ std::string unserved_note(const control::Migration& migration) {
     const auto tables = stands_in ? control::foreign_tables_of(migration) : std::vector<std::string>();
     if (tables.empty()) return {};
     return fmt::format(
-        "Penumbra does not serve tables that were created directly on the target: {}. If one is yours, save its rows, "
-        "drop it there, and create it through the proxy",
+        "Penumbra does not serve tables that were created directly on the target: {}. If one is yours, run "
+        "`penumbra schema copy --table KEYSPACE.TABLE`",
         control::first_items(tables));
 }
 

@@ -80,10 +80,14 @@ Task<Result<http::Response>> Api::schema_diff() {
 Task<Result<http::Response>> Api::schema_copy(http::Request request) {
     CO_TRY(auto body, Body::parse(request.body));
     CO_TRY(const bool dry_run, body.boolean("dry_run"));
+    CO_TRY(const auto tables, body.texts("tables"));
     CO_TRY(body.finish());
+    AWAIT_VALUE(const auto taken, coordinator_.take_tables(tables, dry_run, request.by));
     using DryRun = schema::SchemaCopy::DryRun;
-    auto copied = co_await options_.schema_copy->copy(dry_run ? DryRun::yes : DryRun::no);
+    auto copied = co_await options_.schema_copy->copy(dry_run ? DryRun::yes : DryRun::no, taken);
     if (!dry_run) {
+        if (!copied && !taken.empty())
+            copied = fail(copied.error().in("the tables are served now, but run `penumbra schema copy` later"));
         auto entry = audit_of(copied, request.by);
         const auto noted = co_await coordinator_.note_in_audit(std::move(entry));
         // The schema has changed all the same, and the answer says how.

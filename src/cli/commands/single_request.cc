@@ -95,7 +95,9 @@ Exit run_check(Session& session) {
 
 Exit run_schema_copy(Session& session) {
     const auto& command = session.command();
-    return send_and_tell(session, {Method::post, "/v1/schema/copy", {{"dry_run", command.dry_run}}},
+    json::object body{{"dry_run", command.dry_run}};
+    if (!command.tables.empty()) body["tables"] = json::value_from(command.tables);
+    return send_and_tell(session, {Method::post, "/v1/schema/copy", std::move(body)},
                          command.is_brief ? render_schema_copy_briefly : render_schema_copy, has_schema_difference);
 }
 

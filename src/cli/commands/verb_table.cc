@@ -144,7 +144,8 @@ const VerbRow kVerbs[] = {
      "Examples:\n"
      "  penumbra schema copy --dry-run\n"
      "  penumbra schema copy",
-     {kShowStatements}},
+     {kShowStatements,
+      {"--table PATTERN", &Command::tables, "Also take these tables, created directly on the target; repeatable"}}},
     {Verb::roles_diff, Topic::inspect, Takes::nothing, run_roles, "roles diff", "",
      "List the roles, memberships and grants that the other cluster lacks",
      "It also lists what a role may do only there. Passwords are not compared: the gate users_ready tries real "

@@ -74,8 +74,9 @@ std::string render_schema_diff(const json::value& document) {
     if (!surplus.empty()) out += fmt::format("Only on the {}:\n{}", text(document, "to"), lines(surplus, "  "));
     if (!surplus.empty() && text(document, "to") == "target") {
         out +=
-            "Penumbra does not serve a table that was created directly on the target. If it is yours, save its rows, "
-            "drop it there, and create it through the proxy.\n";
+            "Penumbra does not serve a table that was created directly on the target. If it is yours and the target "
+            "is the primary, run `penumbra schema copy --table KEYSPACE.TABLE`. While the source is the primary, save "
+            "its rows, drop it there, and create it through the proxy.\n";
     }
     return out + not_carried(document);
 }

@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "base/inject.h"
 #include "control/checks/scope_rows.h"
 #include "control/model/overlaps.h"
 #include "control/model/refusals.h"
@@ -272,6 +273,67 @@ Task<Result<Migration>> ScopeService::set_purpose(std::string name, Purpose purp
     entry.reason = fmt::format("purpose {}", to_string(purpose));
     co_await audit_.record(std::move(entry));
     co_return migration;
+}
+
+Result<std::vector<routing::ScopeId>> ScopeService::takers_of(const cql::Table& table) const {
+    const auto refuse = [&table](const std::string& why) {
+        return fail(Errc::conflict, fmt::format("Penumbra cannot take {}: {}", table.cql_name(), why));
+    };
+    std::vector<routing::ScopeId> ids;
+    for (const auto& [id, stored] : book_.all()) {
+        auto migration = stored;
+        leave_out_foreign(migration, {});
+        if (!routing::is_shadowed(migration.phase) || !migration.scope.moves(table, options_.tenant_column)) continue;
+        if (migration.phase != Phase::target_primary && !INJECT("control.take_table_of_shadow"))
+            return refuse(fmt::format("the source is the primary of '{}', so a repair would delete rows", stored.name));
+        // A job keeps its scope, so it would prove the table without reading it.
+        if (jobs_.running(id)) return refuse(fmt::format("'{}' has a job. Wait for it, or stop it", stored.name));
+        ids.push_back(id);
+    }
+    if (ids.empty()) return refuse("no migration in target_primary covers it");
+    return ids;
+}
+
+Task<Result<std::set<TableName>>> ScopeService::take_tables(std::vector<std::string> patterns, bool dry_run,
+                                                            std::string by) {
+    std::set<TableName> names;
+    if (patterns.empty()) co_return names;
+    const auto hold = queue_.gate.try_hold();
+    if (!hold) co_return stopping();
+    const auto turn = co_await queue_.turns.take();
+    if (!turn) co_return too_many();
+    const auto schemas = surroundings_.schemas();
+    std::map<routing::ScopeId, sync::Extent> gains;
+    for (const auto& text : patterns) {
+        CO_TRY(const auto pattern, routing::TablePattern::parse(text));
+        bool has_match = false;
+        for (const auto& [name, record] : book_.tables()) {
+            if (!pattern.matches(name.first, name.second) || !record.identity[0].empty() ||
+                !knows_target_table(record, name, schemas))
+                continue;
+            CO_TRY(const auto ids, takers_of(*schemas[1]->table(name.first, name.second)));
+            for (const auto id : ids) gains[id] = gains[id] | sync::Extent::of_table(name);
+            names.insert(name);
+            has_match = true;
+        }
+        if (!has_match)
+            co_return fail(Errc::not_found, fmt::format("no table that only the target has matches '{}'", text));
+    }
+    if (dry_run) co_return names;
+    for (const auto& name : names) {
+        auto record = book_.tables().at(name);
+        record.origin = TableRecord::Origin::own;
+        book_.note_table(name, record);
+    }
+    book_.set_foreign(foreign_tables(book_.tables(), schemas));
+    for (const auto& [id, rows] : gains) book_.note(id, event::TableChanged{"it took a table of the target", rows});
+    const auto stored = co_await book_.flush();
+    co_await routes_.publish();
+    auto entry = done_entry("schema copy", std::move(by));
+    entry.reason = fmt::format("took {} of the target", fmt::join(patterns, ", "));
+    co_await audit_.record(std::move(entry));
+    CO_TRY(stored);
+    co_return names;
 }
 
 Status ScopeService::check_removal(const Migration& migration) const {

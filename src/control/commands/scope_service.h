@@ -1,7 +1,9 @@
 #pragma once
 
 #include <optional>
+#include <set>
 #include <string>
+#include <vector>
 
 #include "control/audit_log.h"
 #include "control/commands/command_queue.h"
@@ -52,11 +54,15 @@ class ScopeService {
     Task<Result<Migration>> remove(std::string name, std::string by);
     /// Works in every phase but target_only, because it changes no route.
     Task<Result<Migration>> set_purpose(std::string name, Purpose purpose, bool dry_run, std::string by);
+    /// Gives the migrations the matching tables that only the target has, and returns their names.
+    Task<Result<std::set<TableName>>> take_tables(std::vector<std::string> patterns, bool dry_run, std::string by);
     /// Why remove() would refuse.
     Status check_removal(const Migration& migration) const;
 
   private:
     Task<Status> await_slow_requests(routing::ScopeId scope);
+    /// The shadowed migrations that would get rows of this table of the target. Fails if one cannot take them.
+    Result<std::vector<routing::ScopeId>> takers_of(const cql::Table& table) const;
     /// `id` is that of an edited migration. It may turn the scope into a rest.
     Status check_scope(const cql::SchemaPtr& schema, routing::Scope& scope, std::optional<routing::ScopeId> id,
                        const Migrations& others) const;

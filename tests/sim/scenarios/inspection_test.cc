@@ -75,7 +75,8 @@ TEST(Inspection, TheSourceGetsTheFunctionsOfATargetThatItShadows) {
         scenario.begin("acme", Phase::target_primary);
         for (const auto* statement :
              {"CREATE FUNCTION shop.last (a int, b int) CALLED ON NULL INPUT RETURNS int LANGUAGE java AS 'return b;'",
-              "CREATE AGGREGATE shop.latest (int) SFUNC last STYPE int",
+              "CREATE AGGREGATE shop.latest (int) SFUNC last STYPE int", "CREATE TYPE shop.spot (x int)",
+              "CREATE FUNCTION shop.x_of (a spot) CALLED ON NULL INPUT RETURNS int LANGUAGE java AS 'return 1;'",
               "CREATE KEYSPACE theirs WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}",
               "CREATE FUNCTION theirs.own (a int) CALLED ON NULL INPUT RETURNS int LANGUAGE java AS 'return a;'"})
             world.site(Side::target).execute(statement);
@@ -83,9 +84,23 @@ TEST(Inspection, TheSourceGetsTheFunctionsOfATargetThatItShadows) {
         succeed(world, {"schema", "copy", "--dry-run"});
         EXPECT_TRUE(functions().empty());
         succeed(world, {"schema", "copy"});
-        EXPECT_EQ(functions().size(), 2U);
+        EXPECT_EQ(functions().size(), 3U);
         succeed(world, {"schema", "diff"});
         scenario.change_primary("acme");
+    });
+}
+
+TEST(Inspection, ADryRunOfASchemaCopyFailsIfTheCopyLosesAMask) {
+    Scenario::play({"from_5_0"}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        world.site(Side::source).execute("CREATE TABLE shop.cards (id int PRIMARY KEY, n int)");
+        succeed(world, {"schema", "copy", "--dry-run"});
+        world.site(Side::source).execute("ALTER TABLE shop.cards ALTER n MASKED WITH DEFAULT");
+        for (const auto& words : {Words{"schema", "copy", "--dry-run"}, Words{"schema", "copy"}}) {
+            const auto result = world.command(words);
+            EXPECT_FALSE(result.succeeded());
+            EXPECT_THAT(result.output, HasSubstr("shop.cards=masks"));
+        }
     });
 }
 

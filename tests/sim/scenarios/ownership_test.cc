@@ -331,8 +331,7 @@ TEST(Ownership, ATableMadeDirectlyAfterAFailoverHasARemedyThatWorksInTheOutage) 
             target.execute("CREATE TABLE shop.wages (id int PRIMARY KEY)");
             std::this_thread::sleep_for(Seconds(10));
             EXPECT_NE(answer_to(world, ledger_entry("acme", 1)), "");
-            EXPECT_THAT(world.command({"status"}).output,
-                        testing::AllOf(HasSubstr("on the target: shop.ledger"), HasSubstr(kRemedy)));
+            EXPECT_THAT(world.command({"status"}).output, HasSubstr("on the target: shop.ledger"));
 
             target.execute("DROP TABLE shop.ledger");
             std::this_thread::sleep_for(Seconds(5));
@@ -348,6 +347,70 @@ TEST(Ownership, ATableMadeDirectlyAfterAFailoverHasARemedyThatWorksInTheOutage) 
             EXPECT_THAT(world.command({"schema", "diff"}).output,
                         testing::AllOf(HasSubstr("shop.wages"), HasSubstr(kRemedy)));
         });
+    }
+}
+
+/// The target has a row in shop.ledger, and shop.wages. It is the standby of everything.
+void give_the_standby_two_tables(World& world) {
+    succeed(world, {"run", "--all", "--create", "--purpose", "standby"});
+    for (const auto& text : Words{kLedger, ledger_entry("acme", 1), "CREATE TABLE shop.wages (id int PRIMARY KEY)"})
+        world.site(Side::target).execute(text);
+    std::this_thread::sleep_for(Seconds(5));
+}
+
+TEST(Ownership, NoCommandTakesATableOfTheShadow) {
+    Scenario::play({}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        give_the_standby_two_tables(world);
+        EXPECT_THAT(world.command({"schema", "copy", "--table", "shop.ledger"}).errors, HasSubstr("would delete"));
+        EXPECT_THAT(world.command({"schema", "copy", "--table", "shop.orders"}).errors, HasSubstr("no table"));
+        std::this_thread::sleep_for(Seconds(60));
+        EXPECT_EQ(stored_on(world, Side::target, ledger_of("acme")), "(1)");
+    });
+}
+
+void take_the_ledger_as_advised(Scenario& scenario, bool is_source_down) {
+    auto& world = scenario.world();
+    const auto source_returns = [&] {
+        scenario.set_links(Side::source, network::open);
+        std::this_thread::sleep_for(Seconds(30));
+    };
+    give_the_standby_two_tables(world);
+    scenario.set_links(Side::source, network::cut);
+    std::this_thread::sleep_for(Seconds(15));
+    succeed(world, {"failover", "--all", "--to", "target"});
+    if (!is_source_down) {
+        source_returns();
+        await_in_step(scenario, "everyone");
+        EXPECT_THAT(world.command({"schema", "copy", "--table", "shop.ledger", "--dry-run"}).output,
+                    HasSubstr("CREATE TABLE shop.ledger"));
+    }
+    std::this_thread::sleep_for(Seconds(10));
+    EXPECT_THAT(answer_to(world, ledger_of("acme")), HasSubstr("error"));
+    EXPECT_THAT(world.command({"status"}).output,
+                testing::AllOf(HasSubstr("shop.ledger"), HasSubstr("`penumbra schema copy --table KEYSPACE.TABLE`")));
+
+    EXPECT_EQ(world.command({"schema", "copy", "--table", "shop.ledger"}).succeeded(), !is_source_down);
+    std::this_thread::sleep_for(Seconds(5));
+    EXPECT_EQ(answer_to(world, ledger_entry("acme", 2)), "");
+    for (const auto& proxy : world.deployment.contact_points())
+        EXPECT_EQ(answer_at({proxy}, ledger_of("acme")), "(1) (2)");
+    if (is_source_down) {
+        source_returns();
+        succeed(world, {"schema", "copy"});
+        if (scenario.migration("everyone").rejected > 0) succeed(world, {"rejected", "retry", "everyone"});
+    }
+    await_in_step(scenario, "everyone");
+    EXPECT_EQ(stored_on(world, Side::source, ledger_of("acme")), "(1) (2)");
+    EXPECT_FALSE(world.site(Side::source).cluster().catalog().table("shop", "wages"));
+    scenario.change_primary("everyone");
+    EXPECT_EQ(answer_to(world, ledger_of("acme")), "(1) (2)");
+}
+
+TEST(Ownership, TheAdvisedCommandTakesOneTableOfATargetThatStandsIn) {
+    for (const auto& features : {Words{}, Words{"fleet"}}) {
+        for (const bool is_source_down : {false, true})
+            Scenario::play(features, [=](Scenario& scenario) { take_the_ledger_as_advised(scenario, is_source_down); });
     }
 }
 
