@@ -165,6 +165,8 @@ Task<Facts> GateFacts::gather(Migration migration, Move move) {
     facts.health = health_.of(migration);
     facts.has_failed_over = migration.sync.failed_over_at.has_value();
     facts.uncertain_for = surroundings_.owed.delays_switch_for(migration.id);
+    facts.slow_clock_delay = surroundings_.evidence.floors->switch_delay(
+        routing::primary_of(move.to), migration.shadow_since.value_or(0), Shard::here().clock().wall_micros());
     if (const auto creditor = move.creditor()) facts.owed = surroundings_.owed.of(*creditor, migration.id);
     facts.owed_allowed = pending_limit(facts.owed, options_);
     // Penumbra's own verify goes on across a change that keeps its direction.

@@ -241,6 +241,11 @@ GateResult check_journal(const Move& move, const Facts& facts, std::string_view 
                       fmt::format("an unacknowledged write may still be applied; its rows are compared again in {} s",
                                   left.count()));
     }
+    if (passed && facts.slow_clock_delay > Nanos(0) && move.changes_primary())
+        return result(gate, false,
+                      fmt::format("a client's clock is behind the timestamp of a repair on the {}, and its writes would "
+                                  "be refused for {} s; `penumbra check` names the client",
+                                  creditor, std::chrono::ceil<Seconds>(facts.slow_clock_delay).count()));
     if (facts.owed.entries == 0) return result(gate, true, fmt::format("nothing is pending for the {}", creditor));
     return result(gate, passed,
                   fmt::format("{} writes pending for the {}{}", facts.owed.entries, creditor,

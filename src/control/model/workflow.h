@@ -107,6 +107,7 @@ struct Facts {
     std::string left_by_copy;  ///< of one that failed: see Jobs::left_by_copy()
     VerifyRecord verify;
     std::optional<Nanos> uncertain_for;  ///< see OwedWrites::delays_switch_for()
+    Nanos slow_clock_delay{0};           ///< see sync::TimestampFloors::switch_delay()
     journal::Owed owed;                  ///< to the move's creditor
     std::uint64_t owed_allowed = 0;
     std::optional<JobKind> running;

@@ -15,6 +15,8 @@ namespace penumbra::sync {
 namespace {
 
 constexpr std::int64_t kSecond = 1'000'000;
+/// A driver may hold a request for this long after it has given it a timestamp.
+constexpr auto kLeastLag = 2 * kSecond;
 constexpr auto kHighestFloor = 2 * TimestampFloors::kMostSkew;
 static_assert(kHighestFloor < RisingTimestamp::kMostAhead);
 /// Stands for the number of a slot. Earlier releases read it as slot 0.
@@ -37,7 +39,7 @@ std::int64_t number_in(const Observation& observation) {
 void TimestampFloors::recall(std::int64_t now) {
     if (INJECT("sync.forget_timestamps")) return;
     for (const auto& [observation, at] : observations_->of_table(Observation::Kind::clock_lead, {}, {})) {
-        if (at / kPeriod + 1 >= now / kPeriod) raise_lead(std::min(number_in(observation) * kSecond, kMostSkew), now);
+        if (at / kPeriod + 1 >= now / kPeriod) lead_.raise(std::min(number_in(observation) * kSecond, kMostSkew), now);
     }
     for (const auto side : routing::kSides) {
         auto& strays = strays_[static_cast<std::size_t>(side)];
@@ -79,31 +81,38 @@ void TimestampFloors::record_strays(std::uint64_t epoch, std::int64_t now) {
 }
 
 void TimestampFloors::see(std::int64_t timestamp, std::int64_t now) {
+    if (timestamp < now - kLeastLag && timestamp >= now - kMostSkew) lag_.raise(now - timestamp, now);
     if (timestamp <= now || timestamp > now + kMostSkew) return;
     const auto ahead = timestamp - now;
     // Synchronized clocks must not cause a write of the state.
-    if (ahead / kSecond <= raise_lead(ahead, now) / kSecond) return;
+    if (ahead / kSecond <= lead_.raise(ahead, now) / kSecond) return;
     observations_->add({Observation::Kind::clock_lead, {}, {}, std::to_string(ahead / kSecond + 1)}, now);
 }
 
-std::int64_t TimestampFloors::raise_lead(std::int64_t lead, std::int64_t now) {
+std::int64_t TimestampFloors::RecentMaximum::raise(std::int64_t value, std::int64_t now) {
     const auto period = now / kPeriod;
-    const auto packed = (period << kLeadBits) | lead;
-    auto& stored = leads_[static_cast<std::size_t>(period % 2)];
+    const auto packed = (period << kValueBits) | value;
+    auto& stored = packed_[static_cast<std::size_t>(period % 2)];
     auto before = stored.load();
-    while ((before >> kLeadBits != period || before < packed) && !stored.compare_exchange_weak(before, packed)) {
+    while ((before >> kValueBits != period || before < packed) && !stored.compare_exchange_weak(before, packed)) {
     }
-    return before >> kLeadBits == period ? before - (period << kLeadBits) : 0;
+    return before >> kValueBits == period ? before - (period << kValueBits) : 0;
 }
 
-std::int64_t TimestampFloors::lead(std::int64_t now) const {
+std::int64_t TimestampFloors::RecentMaximum::get(std::int64_t now) const {
     std::int64_t greatest = 0;
-    for (const auto& stored : leads_) {
+    for (const auto& stored : packed_) {
         const auto packed = stored.load();
-        const auto period = packed >> kLeadBits;
-        if (period + 1 >= now / kPeriod) greatest = std::max(greatest, packed - (period << kLeadBits));
+        const auto period = packed >> kValueBits;
+        if (period + 1 >= now / kPeriod) greatest = std::max(greatest, packed - (period << kValueBits));
     }
     return greatest;
+}
+
+Micros TimestampFloors::switch_delay(routing::Side side, std::int64_t shadow_since, std::int64_t now) const {
+    const auto lag = lag_.get(now);
+    if (lag == 0 || INJECT("sync.switch_before_slow_clock")) return Micros(0);
+    return Micros(std::max(std::min(on(side).latest.get(now) + lag, shadow_since + kMostSkew), now) - now);
 }
 
 void TimestampFloors::raise(std::optional<cql::Token> token, std::int64_t timestamp, std::int64_t now) {

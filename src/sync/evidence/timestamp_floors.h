@@ -44,7 +44,11 @@ class TimestampFloors {
     /// Records the timestamp that a client gave a write.
     void see(std::int64_t timestamp, std::int64_t now);
     /// How far a client's clock was ahead in the last minutes.
-    std::int64_t lead(std::int64_t now) const;
+    std::int64_t lead(std::int64_t now) const { return lead_.get(now); }
+    /// How long a switch to `side` waits, so that the slowest recent clock passes the strays there. Repairs make strays
+    /// while such a clock is before `shadow_since`. Failed writes make them at any time, so the wait ends kMostSkew
+    /// later.
+    Micros switch_delay(routing::Side side, std::int64_t shadow_since, std::int64_t now) const;
 
     /// No token stands for all partitions. A floor does not rise much further than kMostSkew above the clock.
     void raise(std::optional<cql::Token> token, std::int64_t timestamp, std::int64_t now);
@@ -66,7 +70,18 @@ class TimestampFloors {
 
   private:
     static constexpr std::int64_t kPeriod = 3 * kMostSkew;
-    static constexpr int kLeadBits = 32;
+
+    /// The greatest of some durations, over the last one or two periods.
+    class RecentMaximum {
+      public:
+        /// Returns the maximum that this period had before.
+        std::int64_t raise(std::int64_t value, std::int64_t now);
+        std::int64_t get(std::int64_t now) const;
+
+      private:
+        static constexpr int kValueBits = 32;
+        std::array<std::atomic<std::int64_t>, 2> packed_{};  ///< each value below the number of its period
+    };
 
     struct Strays {
         RisingTimestamp latest;
@@ -75,12 +90,8 @@ class TimestampFloors {
     };
     const Strays& on(routing::Side side) const { return strays_[static_cast<std::size_t>(side)]; }
 
-    /// Returns the lead that the period had before.
-    std::int64_t raise_lead(std::int64_t lead, std::int64_t now);
-
     const std::shared_ptr<Observations> observations_;
-    /// The greatest lead of this period and of the one before, each below the number of its period.
-    std::array<std::atomic<std::int64_t>, 2> leads_{};
+    RecentMaximum lead_, lag_;
     std::atomic<std::int64_t> began_at_{0};
     RisingTimestamp of_all_;
     RisingTimestamp highest_;

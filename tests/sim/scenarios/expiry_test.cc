@@ -477,6 +477,8 @@ TEST(Expiry, ARenewalThatARestartLosesLeavesNoShadowInStep) {
         scenario.deployment().start_all();
         Scenario::await("the replay", Seconds(60), [&] { return scenario.migration("acme").pending == 0; });
         EXPECT_THAT(failover_report(scenario), testing::Not(testing::HasSubstr(R"("verdict":"safe")")));
+        const Words change{"switch", "acme", "--to", "target_primary", "-o", "json"};
+        EXPECT_THAT(scenario.world().command(change).output, testing::HasSubstr("lost their TTL on the target"));
         for (int poll = 0; poll < 30; ++poll) {
             const bool is_in_step = scenario.migration("acme").sync == "in_step";
             ASSERT_TRUE(!is_in_step || rows_on_target(scenario) == 0);

@@ -118,6 +118,19 @@ TEST(Timestamps, CopiedElementsLoseToASlowClockRightAfterTheSwitch) {
     });
 }
 
+TEST(Timestamps, AQuickMoveRefusesNoWriteOfASlowClock) {
+    Scenario::play({}, [](Scenario& scenario) {
+        create_docs(scenario);
+        ASSERT_TRUE(update_doc(scenario, "s = {1, 2}", Seconds(0)));
+        scenario.begin("acme", Phase::shadow_sync);
+        // This removal wins only on the shadow, so a resync writes the element again at a guessed time.
+        ASSERT_TRUE(update_doc(scenario, "s = s - {1}", Seconds(25)));
+        succeed(scenario.world(), {"run", "acme"});
+        EXPECT_TRUE(update_doc(scenario, "v = 1", Seconds(25)));
+        EXPECT_EQ(doc_on(scenario, Side::target), doc_on(scenario, Side::source));
+    });
+}
+
 TEST(Timestamps, AFailedWriteHidesNoWriteAfterASwitch) {
     Scenario::play({}, [](Scenario& scenario) {
         stand_by_with_docs(scenario);

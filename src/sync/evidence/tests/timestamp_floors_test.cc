@@ -56,6 +56,18 @@ TEST_F(TimestampFloorsTest, AStrayTimestampStopsOnlyWrongClocksOnItsCluster) {
     EXPECT_FALSE(floors.has_strays(target, kNow + 61 * kSecond));
 }
 
+TEST_F(TimestampFloorsTest, ASwitchWaitsForASlowClockOnlyInTheFirstMinute) {
+    using enum routing::Side;
+    floors.add_stray(target, cql::Token(1), kNow - kSecond, kNow);
+    floors.see(kNow - kSecond, kNow);
+    EXPECT_EQ(floors.switch_delay(target, kNow, kNow), Seconds(0));
+    floors.see(kNow - 15 * kSecond, kNow);
+    EXPECT_EQ(floors.switch_delay(target, kNow, kNow), Seconds(14));
+    EXPECT_EQ(floors.switch_delay(source, kNow, kNow), Seconds(0));
+    EXPECT_EQ(floors.switch_delay(target, kNow - 55 * kSecond, kNow), Seconds(5));
+    EXPECT_EQ(floors.switch_delay(target, kNow - 60 * kSecond, kNow), Seconds(0));
+}
+
 TEST_F(TimestampFloorsTest, OnlyRecentSkewCounts) {
     for (const auto seconds : {-7200, -30, -2, 1, 5, 7200}) floors.see(kNow + seconds * kSecond, kNow);
     EXPECT_EQ(floors.lead(kNow + 170 * kSecond), 5 * kSecond);
