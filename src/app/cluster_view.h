@@ -33,6 +33,7 @@ class LiveClusterView final : public control::ClusterView {
     Task<control::NodeStarts> node_starts(Deadline by) override;
     control::ClusterStatus status() const override;
     bool is_up() const override { return !cluster_.is_down() && cluster_.schema(); }
+    const Notifier& nodes_changed() const override { return cluster_.options().pool.link->nodes_changed(); }
     Task<void> check(Nanos patience) override { return cluster_.check(patience); }
     Task<std::vector<std::string>> versions(Deadline by) override;
     Task<Result<cluster::OwnRights>> rights(Deadline by) override;

@@ -417,7 +417,7 @@ Task<void> FleetNode::watch_leader() {
             const auto read = co_await read_migrations();
             if (read) co_await publish();
         }
-        co_await membership_->changed().wait(fleet::kBeat);
+        co_await membership_->changed().wait(Deadline::never());  // Each beat notifies it too.
     }
 }
 
@@ -436,7 +436,7 @@ Task<void> FleetNode::run() {
             sent_at_ = Shard::here().now();
             co_await resume_paused();
             co_await yield_if_cut_off();
-            co_await membership_->changed().wait(fleet::kBeat);
+            co_await membership_->changed().wait(Deadline::never());  // Each beat notifies it too.
         }
     }
 }

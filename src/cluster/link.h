@@ -6,6 +6,7 @@
 #include <cstdint>
 
 #include "base/clock.h"
+#include "runtime/notifier.h"
 
 namespace penumbra::cluster {
 
@@ -32,8 +33,9 @@ class Link {
     bool take_greeting_turn(SteadyTime now);
 
     /// How often a pool has lost its last connection to a node, or has reached such a node again. Any thread counts.
-    std::uint64_t node_changes() const { return node_changes_; }
-    void count_node_change() { ++node_changes_; }
+    std::uint64_t node_changes() const { return nodes_changed_.version(); }
+    void count_node_change() { nodes_changed_.notify(); }
+    const Notifier& nodes_changed() const { return nodes_changed_; }
 
   private:
     static constexpr Nanos kInterval = Millis(500);
@@ -47,7 +49,7 @@ class Link {
     bool is_slow_ = false;     ///< the last probe
     SteadyTime checked_at_{};  ///< the last quick answer or greeting
     std::atomic<Nanos> round_trip_{Nanos(0)};
-    std::atomic<std::uint64_t> node_changes_{0};
+    Notifier nodes_changed_;
 };
 
 /// The bytes on the wire for each byte of a frame, over the last few megabytes of one direction. One shard.

@@ -235,13 +235,14 @@ Task<Deadline> ClusterLifecycle::poll() {
     co_return next;
 }
 
-Task<void> ClusterLifecycle::see_clusters() {
+Task<bool> ClusterLifecycle::see_clusters() {
     const auto turn = co_await commands_.take(0);
-    if (!turn) co_return;
+    if (!turn) co_return false;
+    bool are_stored = true;
     const auto& with = coordinator_.surroundings();
     for (const auto side : routing::kSides) {
         auto record = book_.cluster(side);
-        record.is_rebuilt &= with_shadow(routing::other(side)).empty();
+        record.is_rebuilt = record.is_rebuilt && with_shadow(routing::other(side)).empty();
         if (auto status = with.cluster(side).status(); with.cluster(side).is_up() && !status.hosts.empty()) {
             record.known_hosts = std::move(status.hosts);
             record.name = std::move(status.name);
@@ -250,8 +251,11 @@ Task<void> ClusterLifecycle::see_clusters() {
         }
         if (record == book_.cluster(side)) continue;
         const auto stored = co_await store(side, record);
-        if (!stored) log_.error("cannot store the state of a cluster", {kv("error", stored.error())});
+        if (stored) continue;
+        log_.error("cannot store the state of a cluster", {kv("error", stored.error())});
+        are_stored = false;
     }
+    co_return are_stored;
 }
 
 }  // namespace penumbra::control

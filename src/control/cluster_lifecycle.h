@@ -33,8 +33,8 @@ class ClusterLifecycle {
     /// Starts the jobs by which Penumbra regains proof: see Health::starts_next_job. Returns when it has more to do if
     /// nothing changes.
     Task<Deadline> poll();
-    /// Stores the names and nodes of the clusters, and the end of a rebuild.
-    Task<void> see_clusters();
+    /// Stores the names and nodes of the clusters, and the end of a rebuild. False if it has to try again.
+    Task<bool> see_clusters();
     /// Such a job gives way to an operator's.
     bool has_started(const JobRecord& job) const {
         return started_.contains(job.scope) && started_.at(job.scope).id == job.id;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <tuple>
 #include <utility>
 
 #include "base/capacities.h"
@@ -64,6 +65,7 @@ Task<Status> Coordinator::start() {
     }
     queue_.gate.spawn(follow_state(this));
     queue_.gate.spawn(decide(this));
+    queue_.gate.spawn(follow_health(this));
     queue_.gate.spawn(measure(this));
     queue_.gate.spawn(watch_clusters(this));
     queue_.gate.spawn(SchemaAdjuster::watch(&adjuster_, &stop_watching_));
@@ -342,6 +344,42 @@ Task<void> Coordinator::decide(Coordinator* self) {
     co_await self->state_watch_.store_observations(true);
 }
 
+std::vector<const Notifier*> Coordinator::inputs_of_state() const {
+    return {&book_.changed(),   &replay_scopes_.changed(), surroundings_.evidence.clusters_changed.get(),
+            &tables_.changed(), &restarts_.checked(),      &surroundings_.pending_ddl->changed()};
+}
+
+Task<void> Coordinator::follow_health(Coordinator* self) {
+    const auto& with = self->surroundings_;
+    const auto& clock = Shard::here().clock();
+    auto& stop = self->stop_watching_;
+    auto inputs = self->inputs_of_state();
+    inputs.insert(inputs.end(),
+                  {&self->jobs_.ended(), &self->takeovers_.replaced(), &with.evidence.observations->changed()});
+    if (with.others) inputs.push_back(&with.others->may_resync_changed());
+    // The lease and the checks for restarts are renewed all the time. Only their end and their return start a turn.
+    auto awaited = inputs;
+    if (with.others) awaited.push_back(&with.others->view_changed());
+    const auto state = [&] {
+        return std::tuple(Notifier::version_of(inputs), !with.others || with.others->leads(),
+                          self->restarts_.is_checked(Side::source), self->restarts_.is_checked(Side::target));
+    };
+    for (auto pause = self->options_.watch_interval;;) {
+        co_await sleep(pause, &stop);
+        if (stop.requested()) break;
+        const auto seen = state();
+        self->history_.mark_outages();
+        self->history_.mark_switches();
+        self->state_watch_.see_proofs();
+        const auto earliest = Deadline::in(clock, self->options_.watch_interval);
+        for (auto version = Notifier::version_of(awaited); state() == seen && !stop.requested();
+             version = Notifier::version_of(awaited))
+            co_await Notifier::wait_for_any(awaited, version, self->restarts_.expiry(), &stop);
+        // A turn reads every migration, which would lengthen the hold of a switch that has just begun.
+        pause = self->book_.changing() ? self->options_.watch_interval : earliest.left(clock.now());
+    }
+}
+
 Task<void> Coordinator::measure(Coordinator* self) {
     while (!self->stop_watching_.requested()) {
         co_await sleep(self->options_.watch_interval, &self->stop_watching_);  // between two samples
@@ -351,14 +389,29 @@ Task<void> Coordinator::measure(Coordinator* self) {
         self->state_watch_.see_pending();
         self->state_watch_.see_lost_ttls();
         self->state_watch_.see_journal_demand();
-        self->state_watch_.see_proofs();
     }
 }
 
+bool Coordinator::has_open_checks() const {
+    const auto awaits_nodes = [this](Side side) {
+        return surroundings_.cluster(side).is_up() && !surroundings_.evidence.losses->is_checked(side);
+    };
+    const auto is_open = [](const auto& one) {
+        return one.second.sync.failed_over_at || one.second.sync.is_unconfirmed;
+    };
+    const auto& service = book_.service;
+    return book_.needs_flush() || service.first_look != ServiceRecord::Look::over || !service.unconfirmed.empty() ||
+           !service.unready.empty() || !tables_.contested().empty() ||
+           std::ranges::any_of(routing::kSides, awaits_nodes) || std::ranges::any_of(book_.all(), is_open);
+}
+
 Task<void> Coordinator::watch_clusters(Coordinator* self) {
+    auto inputs = self->inputs_of_state();
+    for (const auto side : routing::kSides) inputs.push_back(&self->surroundings_.cluster(side).nodes_changed());
     while (!self->stop_watching_.requested()) {
-        co_await self->lifecycle_.see_clusters();
-        co_await self->restarts_.poll();
+        const auto seen = Notifier::version_of(inputs);
+        const bool are_clusters_stored = co_await self->lifecycle_.see_clusters();
+        const auto next_check = co_await self->restarts_.poll();
         co_await self->state_watch_.see_returned_nodes();
         self->losses_.poll();
         co_await self->flush();
@@ -372,6 +425,8 @@ Task<void> Coordinator::watch_clusters(Coordinator* self) {
         }
         if (has_changed) co_await self->routes_.publish();
         co_await sleep(self->options_.watch_interval, &self->stop_watching_);
+        if (are_clusters_stored && !self->has_open_checks())
+            co_await Notifier::wait_for_any(inputs, seen, next_check, &self->stop_watching_);
     }
 }
 

@@ -175,9 +175,15 @@ class Coordinator {
     std::vector<const Notifier*> inputs_of_decisions() const;
     /// Starts automatic failovers and jobs, and stores the observations.
     static Task<void> decide(Coordinator* self);
+    /// Notified when the migrations, the routes, the clusters or their schemas have changed.
+    std::vector<const Notifier*> inputs_of_state() const;
+    /// Tells the proxy which shadows may answer reads, and marks the history.
+    static Task<void> follow_health(Coordinator* self);
     /// Measures what changes without an event: the disk, rates and ages.
     static Task<void> measure(Coordinator* self);
-    /// Asks the clusters, which may be slow.
+    /// Whether watch_clusters() waits for something that only a cluster, the store or the time can tell.
+    bool has_open_checks() const;
+    /// Asks the clusters, which may be slow, and stores what the Book has noted.
     static Task<void> watch_clusters(Coordinator* self);
 
     CoordinatorOptions options_;

@@ -32,9 +32,9 @@ struct CoordinatorOptions {
     Nanos settle_timeout =
         Seconds(15);  ///< for what was under way before a scope's first change; nothing is held meanwhile
     Nanos job_stop_timeout = Seconds(30);
-    Nanos look_timeout = Seconds(10);  ///< for a look at what is left on the source
-    Nanos watch_interval = Millis(250);
-    Nanos compare_wait = Seconds(30);  ///< `complete` waits so long for its verify, which then continues as a job
+    Nanos look_timeout = Seconds(10);    ///< for a look at what is left on the source
+    Nanos watch_interval = Millis(250);  ///< the shortest time between two turns of one of the Coordinator's loops
+    Nanos compare_wait = Seconds(30);    ///< `complete` waits so long for its verify, which then continues as a job
     UnmergeableReads unmergeable_reads = UnmergeableReads::gate;
     std::vector<std::string> expected_clients;
     std::uint64_t journal_quota = 0;  ///< compared with the disk at the start; 0: not told

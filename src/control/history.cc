@@ -13,11 +13,8 @@ std::string_view to_string(History::Mark::Kind kind) {
 }
 
 Task<void> History::poll() {
-    mark_outages();
-    mark_switches();
     most_pending_ = std::max<std::uint64_t>(most_pending_, with_.owed.total().entries);
     if (counters_ && Shard::here().now() < counters_->at + kStep) co_return;
-    std::erase_if(marked_switches_, [this](const auto& one) { return book_.find(one.first) == nullptr; });
     const auto traffic = co_await with_.data_plane.fleet_traffic();
     Counters now{Shard::here().now(), traffic.requests, traffic.errors};
     for (const auto side : routing::kSides) now.answers[static_cast<std::size_t>(side)] = with_.answer_times->sum(side);
@@ -36,6 +33,7 @@ void History::mark_outages() {
 
 /// A migration stores when its primary changed last, so that mark survives a restart and a change of leader.
 void History::mark_switches() {
+    std::erase_if(marked_switches_, [this](const auto& one) { return book_.find(one.first) == nullptr; });
     for (const auto& [id, migration] : book_.all()) {
         const auto at = migration.sync.switched_at;
         if (!at || std::exchange(marked_switches_[id], *at) == *at) continue;

@@ -47,6 +47,9 @@ class History {
 
     /// Call it several times in each step.
     Task<void> poll();
+    /// Call both when a cluster or a migration has changed.
+    void mark_outages();
+    void mark_switches();
     /// Both have the oldest first.
     const std::deque<Sample>& samples() const { return samples_; }
     const std::deque<Mark>& marks() const { return marks_; }
@@ -59,8 +62,6 @@ class History {
         std::array<metrics::HistogramSnapshot, 2> answers = {};
     };
 
-    void mark_outages();
-    void mark_switches();
     void add_mark(Mark mark);
     void add_sample(const Counters& before, const Counters& now);
 

@@ -58,7 +58,7 @@ bool StateWatch::may_answer_reads(const Migration& migration, SyncState state) c
 }
 
 void StateWatch::see_proof(const Migration& migration) {
-    surroundings_.whole_shadows->set(migration.id, may_answer_reads(migration, health_.sync_of(migration)));
+    surroundings_.whole_shadows->set(migration.id, may_answer_reads(migration, health_.sample(migration)));
 }
 
 void StateWatch::see_losses(const Migration& migration) {
@@ -160,7 +160,7 @@ void StateWatch::see_lost_ttls() {
 }
 
 void StateWatch::see_pending() {
-    if (surroundings_.owed.total().entries == 0 && !pending_watch_.has_lags()) return;
+    auto unsteady = health_.take_unsteady();
     const auto now = Shard::here().clock().wall_micros();
     const auto see = [&](ScopeId scope, std::string_view name, routing::Phase phase) {
         if (!routing::is_shadowed(phase)) {
@@ -168,10 +168,17 @@ void StateWatch::see_pending() {
             return;
         }
         const auto shadow = routing::other(routing::primary_of(phase));
-        pending_watch_.look(scope, name, shadow, surroundings_.owed.of(shadow, scope), now);
+        const auto pending = surroundings_.owed.of(shadow, scope);
+        pending_watch_.look(scope, name, shadow, pending, now);
+        if (pending.tagged(sync::tag::kAtRisk) + pending.set_aside > 0) unsteady.insert(scope);
     };
-    for (const auto& [id, migration] : book_.all()) see(id, migration.name, migration.phase);
-    see(routing::kDefaultScope, "all others", options_.default_phase);
+    if (surroundings_.owed.total().entries > 0 || pending_watch_.has_lags()) {
+        for (const auto& [id, migration] : book_.all()) see(id, migration.name, migration.phase);
+        see(routing::kDefaultScope, "all others", options_.default_phase);
+    }
+    for (const auto id : unsteady) {
+        if (const auto* migration = book_.find(id)) see_proof(*migration);
+    }
 }
 
 }  // namespace penumbra::control

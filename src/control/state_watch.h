@@ -24,6 +24,7 @@ class StateWatch {
         : options_(options), surroundings_(surroundings), book_(book), restarts_(restarts), health_(health) {}
 
     Task<void> see_disk();
+    /// Logs the lags, and samples the health of the migrations with writes at risk and of the unsteady ones.
     void see_pending();
     /// Puts a migration in doubt for which sync::FollowUps could not append an entry.
     void see_lost_follow_ups();

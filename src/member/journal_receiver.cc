@@ -223,15 +223,13 @@ Task<Status> JournalReceiver::poll() {
     if (record->term != term_) co_return ok();
     // Without both clusters no verify can replace a journal, so waiting costs nothing.
     const auto& with = coordinator_.surroundings();
-    if (!with.source.is_up() || !with.target.is_up()) waiting_since_ = Shard::here().now();
+    const bool lacked_cluster = std::exchange(lacks_cluster_, !with.source.is_up() || !with.target.is_up());
+    if (lacked_cluster) waiting_since_ = Shard::here().now();
     Status done = ok();
     for (const auto& [term, journal] : record->journals) {
         if (journal.member == membership_.member().self()) {
             done = co_await close(journal.member);
-        } else if (journal.state != FormerJournal::State::lost && !ended_.contains(journal.member) &&
-                   Shard::here().now() >=
-                       waiting_since_ +
-                           (journal.state == FormerJournal::State::orderly ? kRestartPatience : kPatience)) {
+        } else if (give_up_at(journal).passed(Shard::here().now())) {
             done = co_await give_up(journal.member);
         }
         CO_TRY(done);
@@ -255,24 +253,34 @@ fleet::Scopes JournalReceiver::verified() const {
     return ids;
 }
 
-bool JournalReceiver::has_work() const {
+Deadline JournalReceiver::give_up_at(const FormerJournal& journal) const {
+    if (lacks_cluster_ || journal.state == FormerJournal::State::lost || ended_.contains(journal.member))
+        return Deadline::never();
+    return {waiting_since_ + (journal.state == FormerJournal::State::orderly ? kRestartPatience : kPatience)};
+}
+
+Deadline JournalReceiver::next_poll() const {
     const auto record = membership_.member().stored().record;
-    const auto is_open = [this](const auto& entry) {
-        return entry.second.state != FormerJournal::State::lost || entry.second.member == membership_.member().self();
-    };
-    return record->term != term_ || std::ranges::any_of(record->journals, is_open) || !verified().empty();
+    if (record->term != term_) return Deadline::never();
+    // The member is told again until etcd has accepted it.
+    if (!verified().empty()) return {Shard::here().now()};
+    Deadline next;
+    for (const auto& [term, journal] : record->journals) next = next.or_sooner(give_up_at(journal));
+    return next;
 }
 
 Task<void> JournalReceiver::run() {
-    const auto is_due = [this] { return has_work(); };
+    // The first one is notified with each revision of the fleet's record.
+    const std::array notifiers{&membership_.may_resync_changed(), &coordinator_.book().changed(),
+                               coordinator_.surroundings().evidence.clusters_changed.get()};
     for (bool has_failed = false; !stop_.requested();) {
+        const auto seen = Notifier::version_of(notifiers);
         const auto polled = co_await poll();
         if (!std::exchange(has_failed, !polled) && !polled)
             log_.warn("cannot finish the handover of a former leader's journal; retrying",
                       {kv("error", polled.error())});
-        co_await sleep(Millis(500), &stop_);  // between attempts, and a journal is given up by the clock
-        // Only a change of leader adds a journal to the record.
-        co_await coordinator_.book().changed().wait_until(Deadline::never(), is_due, &stop_);
+        co_await sleep(Millis(500), &stop_);  // between attempts, and the changes of a wave share one
+        if (polled) co_await Notifier::wait_for_any(notifiers, seen, next_poll(), &stop_);
     }
 }
 

@@ -49,8 +49,10 @@ class JournalReceiver {
     fleet::Scopes verified() const;
     Task<void> run();
     Task<Status> poll();
-    /// False if every former journal is lost, and its scopes only wait for a verify.
-    bool has_work() const;
+    /// Never while a cluster is down, or once the journal has ended.
+    Deadline give_up_at(const fleet::FormerJournal& journal) const;
+    /// When poll() has more to do if nothing changes.
+    Deadline next_poll() const;
     fleet::Scopes awaited_from(fleet::MemberId member) const;
 
     Membership& membership_;
@@ -62,6 +64,7 @@ class JournalReceiver {
     std::set<fleet::MemberId> ended_;  ///< closed or given up; the record may not show it yet
     std::set<fleet::MemberId> closed_;
     SteadyTime waiting_since_;
+    bool lacks_cluster_ = false;  ///< at the last poll()
     Turnstile turns_;
     Log log_{"fleet"};
     Gate gate_;

@@ -33,7 +33,7 @@ Task<Status> JournalSender::send() {
     }
     // If the receiver is lost already, a second copy is the better one to have.
     if (membership_.member().record().term == record->term) co_await backlog_.remove(&items);
-    if (items.empty()) co_await membership_.changed().wait(fleet::kBeat);  // for the record without our journal
+    if (items.empty()) co_await membership_.changed().wait(Deadline::never());  // for the record without our journal
     co_return ok();
 }
 

@@ -145,7 +145,7 @@ Task<void> Membership::hand_over(MemberId successor) {
     co_await await_pending(is_ready, Deadline::never());
     if (drained) member_.offer(held(), lease_clock());
     input_done();
-    while (member_.is_handing_over()) co_await changed_.wait(fleet::kBeat);
+    while (member_.is_handing_over()) co_await changed_.wait(Deadline::never());
 }
 
 Task<void> Membership::await_pending(std::function<bool()> holds, Deadline by) {

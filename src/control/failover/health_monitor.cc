@@ -101,15 +101,15 @@ FailoverOutlook HealthMonitor::outlook_of(const Migration& migration, const Heal
 }
 
 SyncState HealthMonitor::sample(const Migration& migration) {
-    const auto health = health_of(migration, facts_of(migration));
-    const auto now = Shard::here().clock().now();
-    const auto last = spells_.find(migration.id);
+    const auto facts = facts_of(migration);
+    const auto health = health_of(migration, facts);
+    if (health.at_risk > 0 || (facts.job && facts.job->has_differences)) unsteady_.insert(migration.id);
     if (!routing::is_shadowed(migration.phase)) {
         spells_.erase(migration.id);
-    } else if (last == spells_.end() || now - last->second.sampled_at >= Seconds(1)) {
+    } else {
         const auto outlook = outlook_of(migration, health);
         spells_[migration.id] = {routing::other(routing::primary_of(migration.phase)), outlook.is_ready(),
-                                 outlook.since, now};
+                                 outlook.since};
     }
     return health.sync;
 }
@@ -117,6 +117,9 @@ SyncState HealthMonitor::sample(const Migration& migration) {
 Task<void> HealthMonitor::poll() {
     constexpr Nanos kSampleInterval = Seconds(10);
     constexpr std::size_t kSamples = 6;
+    // A count reads the counters of every migration on every shard.
+    if (Shard::here().now() < counted_at_ + Seconds(1)) co_return;
+    counted_at_ = Shard::here().now();
     if (Shard::here().now() >= sampled_at_ + kSampleInterval) {
         sampled_at_ = Shard::here().now();
         history_.push_back(failures_);

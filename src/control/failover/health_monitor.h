@@ -3,6 +3,8 @@
 #include <deque>
 #include <functional>
 #include <map>
+#include <set>
+#include <utility>
 
 #include "control/failover/dependencies.h"
 #include "control/jobs/jobs.h"
@@ -39,8 +41,11 @@ class HealthMonitor {
     SyncState sync_of(const Migration& migration) const { return health_of(migration, facts_of(migration)).sync; }
     /// As sync_of(). It also notes whether the shadow is ready, for FailoverOutlook::since.
     SyncState sample(const Migration& migration);
+    /// The migrations whose last sample can become wrong without an event: it has found writes at risk, or differences
+    /// that a running verify may repair.
+    std::set<routing::ScopeId> take_unsteady() { return std::exchange(unsteady_, {}); }
     ClusterState state_of(routing::Side side) const;
-    /// Samples the clients' errors.
+    /// Samples the clients' errors, at most once a second.
     Task<void> poll();
     void collect(metrics::MetricWriter& out) const;
 
@@ -51,7 +56,6 @@ class HealthMonitor {
         routing::Side shadow = routing::Side::target;
         bool is_ready = false;
         WallMicros since = 0;
-        SteadyTime sampled_at = {};
     };
 
     HealthFacts facts_of(const Migration& migration) const;
@@ -71,6 +75,8 @@ class HealthMonitor {
     Failures failures_;
     std::deque<Failures> history_;              ///< of the last minute, oldest first
     std::map<routing::ScopeId, Spell> spells_;  ///< of the shadowed migrations, at the last sample
+    std::set<routing::ScopeId> unsteady_;
+    SteadyTime counted_at_{};
     SteadyTime sampled_at_{};
 };
 

@@ -426,14 +426,12 @@ Task<Status> Jobs::prepare(RunningPtr job, MoverOrder* order) {
         const auto oldest = owed_.of(shadow, scope).oldest_waiting_at;
         return oldest != 0 && oldest <= began;
     };
-    const std::array<const Notifier*, 2> notifiers{&owed_.changed(), &book_.changed()};
+    const std::array notifiers{&owed_.changed(), &owed_.unsent_changed(), &book_.changed()};
     for (auto seen = Notifier::version_of(notifiers); order->kind == JobKind::verify && has_older_writes();
          seen = Notifier::version_of(notifiers)) {
         if (job->stop_requested) co_return fail(Errc::cancelled, "stopped");
         job->last.waits = "for the replay of older pending writes";
-        // The journal does not change when the replay decides to resync a statement.
-        const auto by = Deadline::in(Shard::here().clock(), Seconds(1));
-        co_await Notifier::wait_for_any(notifiers, seen, by, &job->stop_waiting);
+        co_await Notifier::wait_for_any(notifiers, seen, Deadline::never(), &job->stop_waiting);
     }
     // A verify that has waited begins after the doubts that came up meanwhile, unless that would cost its checkpoint.
     if (const auto* kept = book_.find(scope); kept && order->kind == JobKind::verify) {

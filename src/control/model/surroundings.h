@@ -48,7 +48,7 @@ struct ClusterStatus {
     std::vector<std::string> local_nodes = {};  ///< their CQL addresses
     std::string rack = {};                      ///< of one of them
     Nanos round_trip{0};
-    cluster::TopologyPtr topology = {};  ///< null until it is known
+    cluster::TopologyPtr topology = {};          ///< null until it is known
     cql::KeyspaceMapPtr keyspace_map = nullptr;  ///< null if its keyspaces have the applications' names
 };
 
@@ -113,6 +113,8 @@ class ClusterView {
     virtual Task<NodeStarts> node_starts(Deadline by) = 0;
     virtual ClusterStatus status() const = 0;
     virtual bool is_up() const = 0;
+    /// Notified when a connection pool has lost a node, or has reached it again.
+    virtual const Notifier& nodes_changed() const = 0;
     /// Probes the nodes. Unless one answers within `patience`, is_up() is false until one does.
     virtual Task<void> check(Nanos patience) = 0;
     /// What its nodes run, each version once and the oldest first; ScyllaDB's own. Without nodes that do not answer.
@@ -170,6 +172,8 @@ class OwedWrites {
     virtual sync::Drift drift_of(routing::Side, routing::ScopeId, const sync::OwedResync&, sync::ColumnSet) const {
         return sync::Drift::none;
     }
+    /// Notified when has_unsent() may have become false without a change of the journal.
+    virtual const Notifier& unsent_changed() const { return changed(); }
     /// See sync::rejected_rows(). Blocks on the disk.
     virtual sync::Extent rejected_rows(routing::Side /*shadow*/, routing::ScopeId) const { return {}; }
     /// See sync::KeyOnlyEnds.
@@ -227,6 +231,7 @@ class JournalOwed final : public OwedWrites {
                     std::int64_t appended_by) const override {
         return follow_ups_.rows().has_unsent(side, scope, row, appended_by);
     }
+    const Notifier& unsent_changed() const override { return follow_ups_.rows().resynced_changed(); }
     sync::Drift drift_of(routing::Side side, routing::ScopeId scope, const sync::OwedResync& row,
                          sync::ColumnSet columns) const override {
         return ranges_.unwritten(sync::write_stream(side), scope) > 0

@@ -11,6 +11,7 @@ namespace penumbra::control {
 namespace {
 
 constexpr Nanos kCheckInterval = Seconds(2);
+constexpr Nanos kFastestRestart = Seconds(6);
 
 bool is_local_node(const cluster::Topology& topology, const std::string& host) {
     return std::ranges::any_of(topology.nodes, [&](const cluster::Node& node) {
@@ -21,7 +22,6 @@ bool is_local_node(const cluster::Topology& topology, const std::string& host) {
 }  // namespace
 
 const std::map<std::string, sync::TokenSet>* RestartWatch::unanswered(routing::Side side) const {
-    constexpr Nanos kFastestRestart = Seconds(6);
     const auto& watched = sides_[static_cast<std::size_t>(side)];
     const bool is_fresh = watched.has_answered && Shard::here().now() < watched.checked_at + kFastestRestart;
     return is_fresh && watched.cluster->is_up() ? &watched.unanswered : nullptr;
@@ -30,6 +30,15 @@ const std::map<std::string, sync::TokenSet>* RestartWatch::unanswered(routing::S
 bool RestartWatch::is_checked(routing::Side side) const {
     const auto* ranges = unanswered(side);
     return ranges != nullptr && ranges->empty();
+}
+
+Deadline RestartWatch::expiry() const {
+    Deadline first;
+    for (const auto side : routing::kSides) {
+        if (is_checked(side))
+            first = first.or_sooner({sides_[static_cast<std::size_t>(side)].checked_at + kFastestRestart});
+    }
+    return first;
 }
 
 Task<void> RestartWatch::check(routing::Side side, Nanos timeout) {
@@ -44,11 +53,11 @@ Task<void> RestartWatch::check(routing::Side side, Nanos timeout) {
     watched.checked_at = asked_at;
     if (std::ranges::any_of(answer.nodes, [](const auto& node) { return node.second.has_value(); })) {
         judge(side, answer, asked_at, was_watched);
-        if (!was_checked && is_checked(side)) checked_.notify();
     } else {
         watched.has_answered = false;
         retain(side, false);
     }
+    if (was_checked != is_checked(side)) checked_.notify();
 }
 
 RestartWatch::Troubles RestartWatch::find_troubles(routing::Side side, const NodeStarts& answer, bool was_watched) {
@@ -188,7 +197,8 @@ std::set<std::string> RestartWatch::keyspaces() const {
     return names;
 }
 
-Task<void> RestartWatch::poll() {
+Task<Deadline> RestartWatch::poll() {
+    Deadline next{Shard::here().now() + kCheckInterval};
     const bool is_needed =
         std::ranges::any_of(book_.all(), [](const auto& one) { return routing::is_shadowed(one.second.phase); });
     for (const auto side : routing::kSides) {
@@ -197,10 +207,14 @@ Task<void> RestartWatch::poll() {
         if (!is_needed) {
             // No shadow has a proof to lose.
             if (recent_ != nullptr) recent_->mark_synced(side, Shard::here().now());
-        } else if (!is_checked(side) || Shard::here().now() >= watched.checked_at + kCheckInterval) {
-            co_await check(side, Seconds(1));
+            continue;
         }
+        if (!is_checked(side) || Shard::here().now() >= watched.checked_at + kCheckInterval)
+            co_await check(side, Seconds(1));
+        const bool awaits_nodes = watched.cluster->is_up() && !is_checked(side);
+        next = next.or_sooner({awaits_nodes ? Shard::here().now() : watched.checked_at + kCheckInterval});
     }
+    co_return next;
 }
 
 }  // namespace penumbra::control

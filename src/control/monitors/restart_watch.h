@@ -23,13 +23,15 @@ class RestartWatch {
 
     /// Asks the nodes now. Call it before a decision that relies on the proof.
     Task<void> check(routing::Side side, Nanos timeout);
-    /// Checks each cluster every two seconds, and as soon as it returns.
-    Task<void> poll();
+    /// Checks each cluster every two seconds, and as soon as it returns. Returns when the next check is due.
+    Task<Deadline> poll();
     /// False from the moment that a quorum of some range is down until those nodes have been asked, and if the last
     /// check is so old that a node could have restarted since.
     bool is_checked(routing::Side side) const;
-    /// Notified when is_checked() has become true.
+    /// Notified when a check has changed is_checked().
     const Notifier& checked() const { return checked_; }
+    /// When is_checked() becomes false for a cluster, unless another check ends before.
+    Deadline expiry() const;
     /// By keyspace: the ranges that keep is_checked() false. Null if all do.
     const std::map<std::string, sync::TokenSet>* unanswered(routing::Side side) const;
 

@@ -65,6 +65,7 @@ bool TableWatch::observe(const Schemas& schemas) {
         }
     }
     list_tables();
+    changed_.notify();
     auto disputed = disputed_tables(book_.tables(), schemas, columns_, book_.pointers());
     if (disputed == disputed_) return false;
     for (const auto& table : disputed) {

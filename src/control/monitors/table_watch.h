@@ -26,6 +26,8 @@ class TableWatch {
 
     /// Call it before routes are published for new schemas. Returns whether disputed() has changed.
     bool observe(const Schemas& schemas);
+    /// Notified when observe() has compared the schemas.
+    const Notifier& changed() const { return changed_; }
 
     /// See TableRecord::Origin.
     const std::set<TableName>& contested() const { return contested_; }
@@ -60,6 +62,7 @@ class TableWatch {
     std::set<TableName> contested_;
     std::vector<routing::ClosedTable> disputed_;
     std::array<std::vector<const cql::Table*>, 2> missing_;  ///< by the Side that lacks them; they live in `schemas_`
+    Notifier changed_;
     Log log_{"control"};
 };
 

@@ -88,6 +88,7 @@ class Book {
     void note_table(const TableName& name, const TableRecord& record);
     /// Stores what was noted, and the ServiceRecord. The migrations go first, since the others say what was noted.
     Task<Status> flush();
+    bool needs_flush() const { return !unstored_.empty() || !unstored_tables_.empty() || !is_service_stored(); }
     /// Called when the phase, the proof or the confirmation of a migration has changed.
     void on_proof_change(std::function<void(routing::ScopeId)> listener) { on_proof_change_ = std::move(listener); }
 

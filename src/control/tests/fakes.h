@@ -121,6 +121,7 @@ class FakeDataPlane final : public proxy::DataPlane {
 class FakeOwed final : public OwedWrites {
   public:
     journal::Owed of(routing::Side side, routing::ScopeId scope) const override {
+        ++reads;
         const std::lock_guard lock(mutex_);
         const auto found = owed_.find({side, scope});
         return found == owed_.end() ? journal::Owed{} : found->second;
@@ -154,6 +155,7 @@ class FakeOwed final : public OwedWrites {
         changed_.notify();
     }
 
+    mutable std::atomic<int> reads{0};  ///< of one scope
     std::vector<routing::ScopeId> forgotten;
     std::optional<routing::ScopeId> uncertain;  ///< a write to it was not confirmed and may still come
     std::set<routing::ScopeId> lost_follow_ups;
@@ -230,11 +232,13 @@ class FakeCluster final : public ClusterView {
         co_return starts;
     }
     ClusterStatus status() const override {
+        ++status_reads;
         ClusterStatus status{"Test Cluster", version_, 1, down ? 0u : 1u, {}, {}, {}, replacement};
         status.hosts = hosts;
         return status;
     }
     bool is_up() const override { return !down; }
+    const Notifier& nodes_changed() const override { return reconnected; }
     Task<void> check(Nanos) override { co_return; }
     Task<std::vector<std::string>> versions(Deadline) override { co_return std::vector{version_}; }
     Task<cluster::OtherClients> other_clients(Nanos, Deadline) override { co_return clients; }
@@ -242,6 +246,7 @@ class FakeCluster final : public ClusterView {
     Task<Result<cluster::OwnRights>> rights(Deadline) override { co_return may; }
 
     Flag down;
+    Notifier reconnected;
     std::int64_t started = 1;  ///< see NodeStarts
     std::vector<std::string> replacement;
     std::vector<std::string> hosts;
@@ -251,6 +256,7 @@ class FakeCluster final : public ClusterView {
     cql::SchemaPtr made_meanwhile;  ///< what the next refresh finds
     bool hides_schema = false;
     int refreshed = 0;
+    mutable std::atomic<int> status_reads{0};
     std::map<std::string, std::vector<std::string>> rows;  ///< by table, the tenant of each
     cluster::OwnRights may{"penumbra", true, {}};
 

@@ -71,6 +71,69 @@ TEST(WholeShadow, IsAuditedOnlyWhileNothingElseExplainsADifference) {
     testing::with_two_tenants(audits_without_other_causes);
 }
 
+CoordinatorOptions without_pauses() {
+    CoordinatorOptions options;
+    options.watch_interval = Millis(1);
+    return options;
+}
+
+Task<void> await_answer(World* w, ScopeId id, bool wanted) {
+    const auto by = Deadline::in(Shard::here().clock(), Seconds(20));
+    while (answers_reads(*w, id) != wanted && !by.passed(Shard::here().now())) co_await sleep(Millis(1));
+    EXPECT_EQ(answers_reads(*w, id), wanted);
+}
+
+Task<void> follows_the_target(World& w) {
+    const auto id = co_await proven_migration(&w);
+    w.target.down = true;
+    co_await await_answer(&w, id, false);
+    w.target.down = false;
+    co_await await_answer(&w, id, true);
+    w.work.waits = true;  // no verify ends a doubt
+    w.target.tables = testing::shop_schema(false);
+    co_await w.coordinator->on_schema();
+    co_await await_answer(&w, id, false);
+}
+
+TEST(WholeShadow, AnswersNoReadsWhileItIsDownOrLacksAColumn) {
+    testing::with_two_tenants(follows_the_target, without_pauses());
+}
+
+Task<void> stays_idle(World& w) {
+    co_await proven_migration(&w);
+    const auto reads = [&w] { return w.owed.reads + w.target.status_reads; };
+    // A loop that polls reads in each of these spans.
+    const auto by = Deadline::in(Shard::here().clock(), Seconds(20));
+    for (int before = -1; reads() != before && !by.passed(Shard::here().now());) {
+        before = reads();
+        for (int turn = 0; turn < 50; ++turn) co_await sleep(w.options.watch_interval);
+    }
+    EXPECT_FALSE(by.passed(Shard::here().now()));
+}
+
+TEST(WholeShadow, IsNotAssessedAgainWhileNothingChanges) {
+    testing::with_two_tenants(stays_idle, without_pauses());
+}
+
+Task<void> has_a_rejected_write(World& w) {
+    const auto id = co_await proven_migration(&w);
+    const auto since = [&w] { return w.coordinator->health().of(w.migration("acme")).failover->since; };
+    for (const std::uint64_t rejected : {1U, 0U}) {
+        const auto changed_at = Shard::here().clock().wall_micros();
+        w.owed.set(Side::target, id, rejected, rejected);
+        // The time stands still once a sample has seen the change.
+        for (WallMicros before = 0; since() != before;) {
+            before = since();
+            co_await sleep(Millis(1));
+        }
+        EXPECT_GE(since(), changed_at);
+    }
+}
+
+TEST(WholeShadow, KnowsSinceWhenAWriteIsAtRisk) {
+    testing::with_two_tenants(has_a_rejected_write, without_pauses());
+}
+
 Task<void> reads_the_book_elsewhere(World& w) {
     std::thread([&w] { w.coordinator->book().find(ScopeId(1)); }).join();
     co_return;

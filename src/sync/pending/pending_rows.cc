@@ -94,6 +94,7 @@ void PendingRows::set_resynced(journal::EntryId statement, bool is_so) {
     const std::lock_guard lock(resynced_mutex_);
     if (is_so) {
         resynced_.insert(statement);
+        resynced_changed_.notify();
     } else {
         resynced_.erase(statement);
     }

@@ -6,6 +6,7 @@
 #include <set>
 #include <vector>
 
+#include "runtime/notifier.h"
 #include "sync/evidence/written_tables.h"
 #include "sync/pending/item_index.h"
 #include "sync/rows/treatment.h"
@@ -28,6 +29,7 @@ class PendingRows {
                     std::int64_t appended_by);
     /// The replay tells that it resyncs the rows of a statement instead, and that such a statement has ended.
     void set_resynced(journal::EntryId statement, bool is_so);
+    const Notifier& resynced_changed() const { return resynced_changed_; }
     /// How far one of these columns may differ because of the row's entries and follow-ups. A spilled entry counts for
     /// every row.
     Drift drift_of(routing::Side shadow, routing::ScopeId scope, const Rows& row, ColumnSet columns);
@@ -62,6 +64,7 @@ class PendingRows {
     std::array<Stream, 4> streams_;
     std::mutex resynced_mutex_;
     std::set<journal::EntryId> resynced_;
+    Notifier resynced_changed_;
 };
 
 }  // namespace penumbra::sync

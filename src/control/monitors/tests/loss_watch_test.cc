@@ -55,6 +55,7 @@ struct StartedNodes final : ClusterView {
     Task<Result<std::optional<std::string>>> find_row(RowQuestion, Deadline) override { std::abort(); }
     Task<Result<ListedKeys>> list_keys(KeyQuestion, Deadline) override { std::abort(); }
     Task<Result<PartitionSize>> measure(std::string, std::string, ListedKeys::Key, Deadline) override { std::abort(); }
+    const Notifier& nodes_changed() const override { std::abort(); }
     Task<void> check(Nanos) override { std::abort(); }
     Task<std::vector<std::string>> versions(Deadline) override { std::abort(); }
     Task<Result<cluster::OwnRights>> rights(Deadline) override { std::abort(); }
@@ -79,6 +80,26 @@ TEST(RestartWatch, ADecommissionedNodeIsNoMemberUntilItAnswersAsOne) {
     EXPECT_FALSE(is_member(1, {"b"}));
     EXPECT_FALSE(is_member(std::nullopt)) << "it has stopped, and is still listed";
     EXPECT_TRUE(is_member(2)) << "it has joined again";
+}
+
+TEST(RestartWatch, WakesItsWaitersOnlyWhenACheckHasAnotherResult) {
+    const testing::TempDirectory directory;
+    cluster::testing::Loop loop;
+    auto store = StateStore::open(directory.path()).value();
+    Book book(store);
+    StartedNodes nodes;
+    RestartWatch restarts(book, nodes, nodes, nullptr);
+    const auto wakes = [&](std::optional<std::int64_t> start) {
+        const auto seen = restarts.checked().version();
+        nodes.starts = {{{"a", start}}, std::make_shared<cluster::Topology>()};
+        loop.run_void([&] { return restarts.check(routing::Side::source, Seconds(1)); });
+        return restarts.checked().version() != seen;
+    };
+    EXPECT_TRUE(wakes(1));
+    EXPECT_FALSE(wakes(1));
+    loop.on([&] { EXPECT_LT(restarts.expiry().at, Deadline::never().at); });
+    EXPECT_TRUE(wakes(std::nullopt));
+    loop.on([&] { EXPECT_EQ(restarts.expiry().at, Deadline::never().at); });
 }
 
 }  // namespace
