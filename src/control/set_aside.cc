@@ -1,6 +1,7 @@
 #include "control/set_aside.h"
 
 #include <algorithm>
+#include <charconv>
 #include <iterator>
 #include <limits>
 #include <set>
@@ -53,20 +54,27 @@ cql::SchemaPtr schema_of_values(const Surroundings& with) {
     return schema ? schema : with.target.schema();
 }
 
+/// The literal of a term, also of a marker.
+std::string_view literal_of(const cql::Term& term, const sync::OwedText& write) {
+    return term.is_marker() && term.marker < write.values.size() ? write.values[term.marker].text : term.text;
+}
+
 /// Whether the statement inserts a row without cells into a table whose markers expire.
-bool may_set_hidden_ttl(const cql::Statement& part, const cql::Table& table, const sync::Observations& observations) {
-    const auto leaves_no_cell = [&table](const cql::Assignment& one) {
+bool may_set_hidden_ttl(const cql::Statement& part, const sync::OwedText& write, const cql::Table& table,
+                        const sync::Observations& observations) {
+    const auto leaves_no_cell = [&](const cql::Assignment& one) {
         const auto* column = table.column(one.column);
         const auto kind = column ? column->kind : cql::ColumnKind::regular;
+        const auto bound = one.value.is_marker() ? literal_of(one.value, write) : std::string_view();
         return kind == cql::ColumnKind::partition_key || kind == cql::ColumnKind::clustering ||
-               one.value.is(cql::TermKind::null);
+               one.value.is(cql::TermKind::null) || bound == "null" || bound == "unset";
     };
     const auto has_seen = [&](sync::Observation::Kind kind) {
         return observations.contains({kind, table.keyspace, table.name});
     };
     return part.kind == cql::StatementKind::insert && !part.json &&
            std::ranges::all_of(part.assignments, leaves_no_cell) &&
-           (table.default_ttl > 0 || has_seen(sync::Observation::Kind::default_ttl) ||
+           (part.with.ttl || table.default_ttl > 0 || has_seen(sync::Observation::Kind::default_ttl) ||
             has_seen(sync::Observation::Kind::marker_ttl));
 }
 
@@ -85,11 +93,13 @@ Bytes encode_alone(const sync::OwedStatement& write, std::string_view text, cons
 struct KeyOnlyInserts {
     std::vector<Bytes> payloads;
     std::set<sync::OwedResync> rows;
+    /// The longest TTL of those that cannot be sent alone, or that the shadow has already rejected alone.
+    std::optional<std::int64_t> lost_ttl;
 };
 
 /// Reads the disk. An unreadable entry has none, so that an operator can drop it.
-Result<KeyOnlyInserts> read_key_only_inserts(const journal::Journal& journal, journal::EntryId id,
-                                             const cql::Schema& schema, const sync::Observations& observations) {
+KeyOnlyInserts read_key_only_inserts(const journal::Journal& journal, journal::EntryId id, const cql::Schema& schema,
+                                     const sync::Observations& observations) {
     KeyOnlyInserts inserts;
     const auto payload = journal.read(id);
     if (!payload) return inserts;
@@ -106,12 +116,17 @@ Result<KeyOnlyInserts> read_key_only_inserts(const journal::Journal& journal, jo
                 return row.table == part.table.name && (!part.table.qualified() || row.keyspace == part.table.keyspace);
             });
             const auto* table = rows.empty() ? nullptr : schema.table(rows.front().keyspace, rows.front().table);
-            if (table == nullptr || !may_set_hidden_ttl(part, *table, observations)) continue;
-            if (one.cql.empty() || (!statement.children.empty() && (statement.with.timestamp || statement.with.ttl))) {
-                return fail(Errc::unsupported,
-                            "it may set the TTL of a key-only row, which no read shows; run `penumbra rejected retry`");
+            if (table == nullptr || !may_set_hidden_ttl(part, one, *table, observations)) continue;
+            const bool is_whole = !one.cql.empty() && (statement.children.empty() || !statement.with.timestamp);
+            auto alone = is_whole ? encode_alone(*write, part.range.in(statement.text), rows) : Bytes();
+            if (!is_whole || alone == payload.value()) {
+                std::int64_t ttl = write->default_ttls.of(table->keyspace, table->name).value_or(table->default_ttl);
+                const auto given = literal_of(part.with.ttl, one);
+                std::from_chars(given.data(), given.data() + given.size(), ttl);
+                inserts.lost_ttl = std::max(inserts.lost_ttl.value_or(0), ttl);
+                continue;
             }
-            inserts.payloads.push_back(encode_alone(*write, part.range.in(statement.text), rows));
+            inserts.payloads.push_back(std::move(alone));
             inserts.rows.insert(rows.begin(), rows.end());
         }
     }
@@ -170,7 +185,11 @@ Task<Result<std::vector<sync::OwedResync>>> SetAside::keep_key_only_inserts(jour
     auto read = [&journal = journal_, id = entry.id, schema = std::move(schema), seen = with.evidence.observations] {
         return read_key_only_inserts(journal, id, *schema, *seen);
     };
-    AWAIT_VALUE(const auto inserts, call_on(background_, std::move(read)));
+    const auto inserts = co_await call_on(background_, std::move(read));
+    if (inserts.lost_ttl) {
+        with.evidence.observations->add(sync::Observation::lost_ttls_of(routing::ScopeId(entry.scope)),
+                                        entry.appended_at / 1'000'000 + *inserts.lost_ttl + 1);
+    }
     for (const auto& payload : inserts.payloads) {
         // The TTL counts from the time of the client's write.
         AWAIT_VALUE(const auto id,

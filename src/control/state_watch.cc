@@ -151,8 +151,8 @@ void StateWatch::see_lost_ttls() {
         const auto* migration = book_.find(loss.scope);
         if (migration != nullptr && routing::is_shadowed(migration->phase)) {
             if (now <= last_expiry + kClockTolerance) continue;
-            book_.note(loss.scope, event::WritesLost{"rows were resynced without their TTL while the journal was full",
-                                                     false, tables_with_locks(observations, migration->scope)});
+            book_.note(loss.scope, event::WritesLost{"rows were resynced without their TTL", false,
+                                                     tables_with_locks(observations, migration->scope)});
         }
         observations.erase(loss);
         surroundings_.owed.forget_lost_ttls(loss.scope);

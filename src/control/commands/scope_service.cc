@@ -279,6 +279,8 @@ Result<std::vector<routing::ScopeId>> ScopeService::takers_of(const cql::Table& 
     const auto refuse = [&table](const std::string& why) {
         return fail(Errc::conflict, fmt::format("Penumbra cannot take {}: {}", table.cql_name(), why));
     };
+    if (routing::is_shadowed(options_.default_phase) && options_.default_phase != Phase::target_primary)
+        return refuse("the source is the primary of the setting `phase`, so a repair would delete rows");
     std::vector<routing::ScopeId> ids;
     for (const auto& [id, stored] : book_.all()) {
         auto migration = stored;

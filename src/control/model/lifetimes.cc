@@ -156,8 +156,7 @@ GateResult ttls_gate(const Tables& tables, const Guesses& guesses, Nanos usage_w
          guesses.evidence.observations->of_table(Observation::Kind::lost_ttls, {}, {})) {
         if (is_primary || loss.scope != guesses.migration.id) continue;
         problems.push_back(fmt::format(
-            "rows without cells, such as locks, lost their TTL on the {} while the journal was full. Wait until {}, "
-            "when they have expired",
+            "rows without cells, such as locks, lost their TTL on the {}. Wait until {}, when they have expired",
             routing::to_string(guesses.side), to_iso(last_expiry * kSecond)));
     }
     if (problems.empty()) return {MoveGate::ttls_known, true, "no guess of a TTL or timestamp is known to matter"};

@@ -166,6 +166,14 @@ TEST_F(SetAsideTest, OnlyTheLockOfADroppedBatchStaysPending) {
         const auto kept = sync::decode_owed(journal_->read(pending.at(0).id).value());
         EXPECT_EQ(sync::picture_of(kept.value(), nullptr).value().script(),
                   "INSERT INTO shop.settings (id) VALUES (7) USING TTL 60 AND TIMESTAMP 1000;\n");
+
+        // A shadow that rejects the INSERT too must not keep the operator from dropping it.
+        journal_->set_aside(pending.at(0).id, "refused again");
+        const auto again = co_await set_aside.drop(all);
+        EXPECT_THAT(again.value().done, ElementsAre(pending.at(0).id.value()));
+        EXPECT_THAT(journal_->owed(1, 10), SizeIs(1));
+        EXPECT_EQ(observations.all().at(sync::Observation::lost_ttls_of(world.migration("acme").id)),
+                  written_at / 1'000'000 + 61);
     });
 }
 
