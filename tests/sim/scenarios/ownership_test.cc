@@ -369,6 +369,21 @@ TEST(Ownership, NoCommandTakesATableOfTheShadow) {
     });
 }
 
+TEST(Ownership, NoCommandTakesATableWhileTheSourceIsThePrimaryOfTheRest) {
+    Scenario::play({}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        scenario.begin("acme", Phase::target_primary);
+        for (const auto& text : Words{kLedger, ledger_entry("birch", 1)}) world.site(Side::target).execute(text);
+        auto& proxy = scenario.deployment().proxies().front();
+        ASSERT_TRUE(scenario.deployment().stop(proxy));
+        scenario.deployment().launch(proxy, {"--phase", "shadow_async"});
+        std::this_thread::sleep_for(Seconds(10));
+        EXPECT_THAT(world.command({"schema", "copy", "--table", "shop.ledger"}).errors, HasSubstr("would delete"));
+        std::this_thread::sleep_for(Seconds(60));
+        EXPECT_EQ(stored_on(world, Side::target, ledger_of("birch")), "(1)");
+    });
+}
+
 void take_the_ledger_as_advised(Scenario& scenario, bool is_source_down) {
     auto& world = scenario.world();
     const auto source_returns = [&] {
