@@ -737,12 +737,6 @@ ROUNDS = {
         "key_only_tables ttl_locks",
         "create_first:824627 writes_refused:32551 run:17626 rejected_drop:76189",
     ),
-    "a_copy_leaves_no_rows_in_a_table_that_was_created_again": (
-        17000169,
-        "fleet statics shared_tables table_moves",
-        "proxy_killed:266299 create_first:293638 rollout:813918 create:404000 rollout_cancel:20716 run:535493 "
-        "wait:541735 rollout:609863 recreate_table:976212",
-    ),
 }
 
 

@@ -17,7 +17,7 @@ constexpr auto* kDropTable = "DROP TABLE app.settings";
 constexpr auto* kCreateTable = "CREATE TABLE app.settings (name text PRIMARY KEY, value text)";
 
 /// Does to its schema what the statements of these tests say.
-void change(const LyingServer::Asked& one) {
+void change_schema(const LyingServer::Asked& one) {
     auto& schema = one.server->schema;
     if (one.text.starts_with("DROP TABLE app.settings")) {
         schema.drop_table("app", "settings");
@@ -32,6 +32,10 @@ void change(const LyingServer::Asked& one) {
         schema.columns.push_back({"app", "settings", "value", "regular", "text"});
     }
     one.server->schema_number += 100;  // the version adds the number of columns, which a DROP lowers
+}
+
+void change(const LyingServer::Asked& one) {
+    change_schema(one);
     one.server->obey(one);
 }
 
@@ -119,7 +123,17 @@ TEST_F(SchemaKeeperTest, ChangesInTurnLeaveNothingPending) {
 }
 
 TEST_F(SchemaKeeperTest, ATableThatIsCreatedAgainIsPendingBeforeTheResponse) {
+    // The keeper asks for the same resync, but may do so after the response.
+    world.loop.run_void([this] { return world.keeper->stop(); });
+    world.loop.on([this] { world.keeper.reset(); });
     run(kDropTable);
+    world.source->on_request = [](const LyingServer::Asked& one) {
+        if (one.text != kCreateTable) return change(one);
+        change_schema(one);
+        one.server->respond(one, [](Bytes& out, const cql::ResponseHead& head) {
+            cql::encode_schema_change(out, head, {"CREATED", "TABLE", "app", "settings", {}});
+        });
+    };
     run(kCreateTable);
     EXPECT_GE(orders("settings"), 1U) << "a copy may still write rows of the dropped table";
 }
