@@ -717,6 +717,13 @@ ROUNDS = {
         "create_first:620567 unused_objects_change:625587 worker_lost_in_copy:50497 state_backup:407150 "
         "rollout:444457 link_outage:230557 run:872648 state_restore:365261",
     ),
+    "a_copied_lock_ends_after_an_insert_with_an_old_timestamp": (
+        18100035,
+        "key_only_tables counters shared_tables conditions cursors old_timestamps logins consistency_levels ttl_locks "
+        "steady_appends",
+        "create_first:501440 target_has_tombstones:23289 create:209582 run:411168 follow_advice:179465 cancel:760746 "
+        "state_backup:490684 run:802777 run:40879 follow_advice:259639",
+    ),
     "a_crash_keeps_the_ttls_that_were_seen": (
         9000488,
         "key_only_tables collections shared_tables ttl_locks",

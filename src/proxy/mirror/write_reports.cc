@@ -123,6 +123,8 @@ void sample_write(ShardServices& shard, const ClientRequest& request, routing::S
 }
 
 void report_inserted_rows(ShardServices& shard, const ClientRequest& request) {
+    // The original marker may be later than such an INSERT. Its TTL then still ends the row, but on one cluster only.
+    if (request.flags.is_backdated && !INJECT("proxy.end_guess_by_old_insert")) return;
     for (const auto& piece : request.pieces) {
         for (const auto& part : piece.plan->parts) {
             const auto token = part.key_only ? token_of(part, piece.values, shard.scratch()) : std::nullopt;

@@ -125,6 +125,19 @@ TEST(Expiry, ALockThatIsRenewedThroughTheProxyDelaysNoComplete) {
     });
 }
 
+TEST(Expiry, ALockEndsAfterAnInsertThatIsOlderThanItsMarker) {
+    Scenario::play({}, [](Scenario& scenario) {
+        move_locks(scenario, 1, 0);
+        show_ttl(scenario);
+        Client client(scenario.deployment().contact_points());
+        ASSERT_TRUE(
+            client.execute({"INSERT INTO shop.locks (tenant_id, name) VALUES ('acme', 0) USING TIMESTAMP 1000"}));
+        std::this_thread::sleep_for(Seconds(3));
+        EXPECT_FALSE(scenario.world().command({"complete", "acme"}).succeeded());
+        await_rows(scenario, 0, kLockTtl);
+    });
+}
+
 TEST(Expiry, CompleteWaitsForRowsOfAnEarlierDefaultTtl) {
     Scenario::play({}, [](Scenario& scenario) {
         auto& world = scenario.world();
