@@ -744,6 +744,13 @@ ROUNDS = {
         "key_only_tables ttl_locks",
         "create_first:824627 writes_refused:32551 run:17626 rejected_drop:76189",
     ),
+    "a_power_loss_takes_a_deletion_from_before_the_shadowing": (
+        18100911,
+        "distance deferred_indexes intent_durability uuid_tenants collections counters ttls old_timestamps "
+        "concurrent_clients retries tuning",
+        "create_first:97403 add_or_drop_column:835913 wait:291620 run:728432 link_outage:787262 run:465172 "
+        "create:631947 recreate_table:132082 run:878074 cluster_power_loss:41097",
+    ),
 }
 
 

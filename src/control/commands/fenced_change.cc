@@ -2,11 +2,14 @@
 
 #include <algorithm>
 #include <utility>
+#include <vector>
 
 #include <fmt/format.h>
 
 #include "base/inject.h"
 #include "control/checks/scope_rows.h"
+#include "control/model/ownership.h"
+#include "sync/evidence/recent_writes.h"
 
 namespace penumbra::control {
 
@@ -23,6 +26,19 @@ Status check_proof(const Migration& migration) {
                 fmt::format("the shadow of {0} became unknown during the switch: {1}; nothing changed. Run `penumbra "
                             "verify {0} --repair`",
                             migration.name, sync.doubts.empty() ? "it is not copied" : sync.doubts.begin()->why));
+}
+
+/// The partitions of unshadowed writes are not recorded, so their tables stand for them. A copy cannot record them
+/// all: it finds no row where the primary may still lose a deletion.
+void note_unshadowed_writes(const Migration& migration, const TableRecords& records, const Surroundings& surroundings) {
+    auto* const recent = surroundings.evidence.recent_writes;
+    if (recent == nullptr || INJECT("control.forget_unshadowed_writes")) return;
+    const auto tables = known_tables(records, {surroundings.source.schema(), surroundings.target.schema()});
+    std::vector<sync::WrittenRow> rows;
+    for (const auto& [keyspace, table] : tables) {
+        if (migration.scope.covers_table(keyspace, table)) rows.push_back({keyspace, table, {}});
+    }
+    recent->note(migration.id, rows, sync::RecentWrites::bit_of(routing::primary_of(migration.phase)));
 }
 
 }  // namespace
@@ -147,6 +163,7 @@ Task<Status> FencedChange::carry_out(ScopeId scope, Move move, bool force, Switc
         // A write that is still in flight may yet time out.
         const auto settled = co_await surroundings_.data_plane.settle(scope, nullptr, Deadline{clock.now()});
         change.has_late_writes = !settled || awaits_unshadowed_write(*book_.find(scope), surroundings_.owed);
+        note_unshadowed_writes(*book_.find(scope), book_.tables(), surroundings_);
     }
     const auto done = co_await inside_fence(scope, move, change, report);
     co_await surroundings_.data_plane.release(scope);
