@@ -751,6 +751,13 @@ ROUNDS = {
         "create_first:97403 add_or_drop_column:835913 wait:291620 run:728432 link_outage:787262 run:465172 "
         "create:631947 recreate_table:132082 run:878074 cluster_power_loss:41097",
     ),
+    "a_rejected_write_from_before_a_rename_names_its_remedy": (
+        18101024,
+        "automatic_failover continuous_verify shared_tables batches cursors concurrent_clients logins batch_frames "
+        "small_capacities standby renamed_keyspaces",
+        "standby_begins:727745 cluster_killed:303974 role_created:458769 rename_key:499970 rename_key:425016 "
+        "password_rotates:375239 writes_refused:468051 role_created:905956 primary_lost:20947",
+    ),
 }
 
 

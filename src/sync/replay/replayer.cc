@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/redact.h"
+#include "cql/protocol/error_phrases.h"
 #include "sync/evidence/recent_writes.h"
 
 namespace penumbra::sync {
@@ -27,6 +28,24 @@ bool reaches_cluster(Action action) {
 Scheduler::Lane lane_of(const QueuedItem& queued, Action action) {
     if (action == Action::claim) return Scheduler::Lane::range;
     return queued.progress.backoff == Nanos(0) ? Scheduler::Lane::fresh : Scheduler::Lane::retry;
+}
+
+/// The reason for which a primary has rejected the item, with the remedy if no retry can apply it. No schema copy
+/// brings a name that both clusters lack, and no resync brings a write to a primary.
+std::string reason_on_primary(const ReplayContext& context, const Item& item, std::string_view reason) {
+    const auto own = context.own.schema(), other = context.other.schema();
+    const auto has_same_columns = [&](const Rows& rows) {
+        const auto* here = own->table(rows.keyspace, rows.table);
+        const auto* there = other->table(rows.keyspace, rows.table);
+        return here != nullptr && there != nullptr ? here->columns == there->columns : here == there;
+    };
+    const bool is_outdated = item.kind == Item::Kind::mutation && cql::reports_unknown_name(reason) && own && other &&
+                             !item.rows.empty() && std::ranges::all_of(item.rows, has_same_columns);
+    if (!is_outdated) return std::string(reason);
+    return std::string(reason) +
+           "; both clusters have the same columns, so the write may be older than a RENAME or DROP; run its statement "
+           "from `penumbra rejected export` with the present names if it is still wanted, and then "
+           "`penumbra rejected drop`";
 }
 
 /// What a range's comparison has finished. Empty if it has to start over.
@@ -211,7 +230,9 @@ void Replayer::end(const QueuedPtr& queued, const Step& step) {
     // A resync that found the rows equal may have read a late write, which no cluster has synced yet.
     if (!item.is_statement() && !item.is_range()) note_written(context_.evidence, item, RecordedWrite::kBothSides);
     if (step.action == Action::reject) {
-        reject(item.entry, step.reason);
+        const auto scope = facts_.scope(item.scope());
+        const bool is_primary = scope && scope->primary == context_.side;
+        reject(item.entry, is_primary ? reason_on_primary(context_, item, step.reason) : std::string(step.reason));
     } else if (item.kind == Item::Kind::unconfirmed || item.kind == Item::Kind::batch) {
         context_.journal.discard(item.id());  // A restart must not send it to a primary again.
         context_.senders.remove(item.id());

@@ -120,5 +120,26 @@ TEST_F(ReplayerSendTest, WhatReplicasFailAtWhileTheyTakeOthersIsSetAside) {
     EXPECT_NE(journal->set_aside_entries(kScope, 10)[0].reason.find("as the test said"), std::string::npos);
 }
 
+TEST_F(ReplayerSendTest, APrimaryAdvisesADropOnlyIfNoSchemaCopyBringsTheName) {
+    target.reply.clear();
+    cql::encode_error(target.reply, {}, {ErrorCode::invalid, "Undefined column name old", {}});
+    enter(routing::Phase::target_primary);
+    start();
+    const std::vector<OwedResync> rows{{"app", "rows", cql::encode_int(3)}};
+    Bytes frame, payload;
+    cql::encode_query(frame, {}, "INSERT INTO app.rows (k, old) VALUES (3, 1)", {});
+    encode_owed_statement(testing::kAccepted, "app", {}, rows, frame, payload);
+    const auto advises_drop = [&](std::size_t index) {
+        append(payload);
+        loop.until([&] { return replayer->counts().rejected > index; });
+        const auto reason = journal->set_aside_entries(kScope, 10).at(index).reason;
+        EXPECT_NE(reason.find("Undefined column name old"), std::string::npos) << reason;
+        return reason.find("`penumbra rejected drop`") != std::string::npos;
+    };
+    EXPECT_TRUE(advises_drop(0));
+    loop.on([this] { source.schema_now = [schema = testing::schema_with({"old", "v"})] { return schema; }; });
+    EXPECT_FALSE(advises_drop(1));
+}
+
 }  // namespace
 }  // namespace penumbra::sync
