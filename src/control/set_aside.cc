@@ -64,7 +64,8 @@ bool may_set_hidden_ttl(const cql::Statement& part, const sync::OwedText& write,
                         const sync::Observations& observations) {
     const auto leaves_no_cell = [&](const cql::Assignment& one) {
         const auto* column = table.column(one.column);
-        const auto kind = column ? column->kind : cql::ColumnKind::regular;
+        if (column == nullptr) return true;  // It was dropped, or is a key column that was renamed.
+        const auto kind = column->kind;
         const auto bound = one.value.is_marker() ? literal_of(one.value, write) : std::string_view();
         return kind == cql::ColumnKind::partition_key || kind == cql::ColumnKind::clustering ||
                one.value.is(cql::TermKind::null) || bound == "null" || bound == "unset";
