@@ -303,8 +303,7 @@ void Assessment::report_state() {
         return say(Severity::trouble, health_.unknown_reason);
     if (!facts_.overdue_expiry.empty()) return say(Severity::trouble, facts_.overdue_expiry);
     if (facts_.lost_ttls > 0)
-        return say(Severity::trouble,
-                   plural(facts_.lost_ttls, "key-only row") + " lost the TTL on the shadow");
+        return say(Severity::trouble, plural(facts_.lost_ttls, "key-only row") + " lost the TTL on the shadow");
     if (facts_.client_errors > 0)
         return say(Severity::trouble, plural(facts_.client_errors, "client error") + " in the last minute");
     if (const auto& job = facts_.job) {
