@@ -758,6 +758,11 @@ ROUNDS = {
         "standby_begins:727745 cluster_killed:303974 role_created:458769 rename_key:499970 rename_key:425016 "
         "password_rotates:375239 writes_refused:468051 role_created:905956 primary_lost:20947",
     ),
+    "a_slow_clock_dates_a_write_below_a_cleanup": (
+        18101805,
+        "skewed_clocks",
+        "create_first:840768 run:456875 cancel:352545 wait:247046 cleanup:204870 run:898978",
+    ),
 }
 
 

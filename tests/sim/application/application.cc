@@ -104,8 +104,10 @@ void Session::judge_error(const Request& request, const Error& error, const std:
                           Nanos began) {
     const auto suspect = [&](const char* kind, const char* circumstance) {
         const auto seconds = std::chrono::duration<double>(began).count();
-        const auto text = fmt::format("at {:.3f} s, {} at {} failed {}: {}", seconds, abbreviated(request.inlined()),
-                                      to_string(request.consistency), circumstance, error.what);
+        auto text = fmt::format("at {:.3f} s, {} at {} failed {}: {}", seconds, abbreviated(request.inlined()),
+                                to_string(request.consistency), circumstance, error.what);
+        if (request.timestamp && application_.features.has(Feature::skewed_clocks))
+            text += fmt::format(" (a skewed client dated it {})", *request.timestamp);
         application_.suspicions.push_back({{kind, text, partitions.front()->name()}, partitions});
     };
     if (application_.was_calm(began)) return suspect("needless_error", "without a fault");

@@ -54,9 +54,16 @@ bool has_cleaned_owner(const World& world, const Partition& partition) {
 
 /// Penumbra refuses old timestamps in all rows of a migration if a cleanup has covered some of them.
 bool is_refused_after_cleanup(const World& world, const Violation& violation, const Partition& partition) {
-    const auto says = [&](std::string_view phrase) { return violation.text.find(phrase) != std::string::npos; };
-    return says("USING TIMESTAMP") && says("a cleanup deleted rows of this migration") &&
-           has_cleaned_owner(world, partition);
+    const auto& text = violation.text;
+    const auto number_after = [&](std::string_view phrase) -> std::optional<std::int64_t> {
+        const auto at = text.find(phrase);
+        if (at == std::string::npos) return std::nullopt;
+        return std::stoll(text.substr(at + phrase.size()));
+    };
+    const auto cleaned_at = number_after("a cleanup deleted rows of this migration on the target at timestamp ");
+    if (!cleaned_at || !has_cleaned_owner(world, partition)) return false;
+    const auto dated = number_after("a skewed client dated it ");
+    return text.find("USING TIMESTAMP") != std::string::npos || (dated && *dated <= *cleaned_at);
 }
 
 /// The remaining TTL and the timestamp of the column `n`, by row.
