@@ -365,7 +365,7 @@ Task<void> Coordinator::follow_health(Coordinator* self) {
                           self->restarts_.is_checked(Side::source), self->restarts_.is_checked(Side::target));
     };
     for (auto pause = self->options_.watch_interval;;) {
-        co_await sleep(pause, &stop);
+        co_await sleep(pause, &stop);  // The changes of this time share one turn.
         if (stop.requested()) break;
         const auto seen = state();
         self->history_.mark_outages();

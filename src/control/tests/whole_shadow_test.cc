@@ -77,6 +77,7 @@ CoordinatorOptions without_pauses() {
     return options;
 }
 
+/// It polls, because the proxy only reads this state and nothing notifies a change of it.
 Task<void> await_answer(World* w, ScopeId id, bool wanted) {
     const auto by = Deadline::in(Shard::here().clock(), Seconds(20));
     while (answers_reads(*w, id) != wanted && !by.passed(Shard::here().now())) co_await sleep(Millis(1));
@@ -121,7 +122,7 @@ Task<void> has_a_rejected_write(World& w) {
     for (const std::uint64_t rejected : {1U, 0U}) {
         const auto changed_at = Shard::here().clock().wall_micros();
         w.owed.set(Side::target, id, rejected, rejected);
-        // The time stands still once a sample has seen the change.
+        // The time stands still once a sample has seen the change. A sample notifies nobody, so the test polls.
         for (WallMicros before = 0; since() != before;) {
             before = since();
             co_await sleep(Millis(1));
