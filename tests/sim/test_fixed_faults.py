@@ -763,6 +763,13 @@ ROUNDS = {
         "skewed_clocks",
         "create_first:840768 run:456875 cancel:352545 wait:247046 cleanup:204870 run:898978",
     ),
+    "two_power_losses_take_a_deletion_from_both_clusters": (
+        18101816,
+        "fleet continuous_verify key_only_tables collections cursors reads_over_tenants concurrent_clients logins "
+        "skewed_clocks tuning renamed_keyspaces",
+        "create_first:519511 run:715064 role_created:536920 default_ttl_changes:150322 create:562455 run:987089 "
+        "verify:630191 cluster_power_loss:863675 link_reset:750890 cluster_power_loss:378748",
+    ),
 }
 
 

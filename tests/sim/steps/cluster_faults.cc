@@ -1,9 +1,11 @@
 // Faults of a cluster, of its replicas, and of the links to it.
 
+#include <algorithm>
 #include <thread>
 
 #include <fmt/format.h>
 
+#include "cql/types/scalars.h"
 #include "sim/os/network.h"
 #include "sim/os/simulation.h"
 #include "sim/steps/step.h"
@@ -62,6 +64,25 @@ void lose_links(World& world, Dice& dice, Side side) {
     });
 }
 
+/// Whether no tombstone of the shadow covers this row of the primary. No read shows tombstones, so a copy of the shadow
+/// gets the row: at the primary's timestamp of `n`, or else at the lowest one.
+bool lacks_tombstone(World& world, Side shadow, const Partition& partition, int row) {
+    const auto& table = partition.table();
+    const auto from =
+        partition.bind(fmt::format("FROM {} WHERE {} AND id = {}", table.full_name(), table.where(), row));
+    const auto times = world.site(other(shadow)).cluster().read("SELECT writetime(n) " + from);
+    std::int64_t timestamp = 1;
+    if (times && !times.value().rows.empty() && times.value().rows[0][0])
+        timestamp = cql::decode_bigint(*times.value().rows[0][0]).value();
+    Cluster copy(world.site(shadow).cluster().options());
+    copy.restore(world.site(shadow).cluster().snapshot());
+    const auto insertion =
+        fmt::format("INSERT INTO {} ({}, id) VALUES ({}, {}) USING TIMESTAMP {}", table.full_name(),
+                    fmt::join(table.key_columns, ", "), fmt::join(partition.key(), ", "), row, timestamp);
+    // A table of counters refuses an INSERT.
+    return copy.execute(insertion) && !copy.read("SELECT id " + from).value().rows.empty();
+}
+
 /// No proxy can help the rows whose authority loses them. A shadow that has them is their only copy.
 void restart_damaged(World& world, Side side, Nanos stopped_at) {
     // A write that only one replica of three has kept would come and go with the quorum.
@@ -83,7 +104,13 @@ void restart_damaged(World& world, Side side, Nanos stopped_at) {
             // lacks. That resync must save what it replaces.
             const bool is_explained = world.features.has(Feature::skewed_clocks) && owner->pending > 0 &&
                                       partition->was_deleted_since(stopped_at - Seconds(1));
-            if (!is_explained) world.only_copies[partition].whole_on = other(side);
+            if (is_explained) continue;
+            // A shadow that has lost a row together with its deletion only looks right. If it is in doubt, it may as
+            // well have lost just the row. A repair adds the row, and `only_deletion_lost` requires its undo entry.
+            auto& copy = world.only_copies[partition];
+            const auto is_lost_on_both = [&](int row) { return lacks_tombstone(world, other(side), *partition, row); };
+            const bool is_in_doubt = owner->sync == "unknown" && !owner->is_primary_suspect;
+            if (!is_in_doubt || std::ranges::none_of(copy.deleted_rows, is_lost_on_both)) copy.whole_on = other(side);
         } else {
             world.only_copies.erase(partition);
         }
