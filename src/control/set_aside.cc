@@ -1,18 +1,15 @@
 #include "control/set_aside.h"
 
 #include <algorithm>
-#include <charconv>
-#include <iterator>
 #include <limits>
 #include <set>
 
 #include <fmt/format.h>
 
 #include "base/inject.h"
-#include "cql/language/parser.h"
-#include "cql/protocol/requests.h"
 #include "cql/types/token.h"
 #include "sync/pending/effect.h"
+#include "sync/pending/key_only_inserts.h"
 
 namespace penumbra::control {
 
@@ -52,86 +49,6 @@ Result<std::vector<sync::OwedResync>> read_rows(const journal::Journal& journal,
 cql::SchemaPtr schema_of_values(const Surroundings& with) {
     const auto schema = with.source.schema();
     return schema ? schema : with.target.schema();
-}
-
-/// The literal of a term, also of a marker.
-std::string_view literal_of(const cql::Term& term, const sync::OwedText& write) {
-    return term.is_marker() && term.marker < write.values.size() ? write.values[term.marker].text : term.text;
-}
-
-/// Whether the statement inserts a row without cells into a table whose markers expire.
-bool may_set_hidden_ttl(const cql::Statement& part, const sync::OwedText& write, const cql::Table& table,
-                        const sync::Observations& observations) {
-    const auto leaves_no_cell = [&](const cql::Assignment& one) {
-        const auto* column = table.column(one.column);
-        if (column == nullptr) return true;  // It was dropped, or is a key column that was renamed.
-        const auto kind = column->kind;
-        const auto bound = one.value.is_marker() ? literal_of(one.value, write) : std::string_view();
-        return kind == cql::ColumnKind::partition_key || kind == cql::ColumnKind::clustering ||
-               one.value.is(cql::TermKind::null) || bound == "null" || bound == "unset";
-    };
-    const auto has_seen = [&](sync::Observation::Kind kind) {
-        return observations.contains({kind, table.keyspace, table.name});
-    };
-    return part.kind == cql::StatementKind::insert && !part.json &&
-           std::ranges::all_of(part.assignments, leaves_no_cell) &&
-           (part.with.ttl || table.default_ttl > 0 || has_seen(sync::Observation::Kind::default_ttl) ||
-            has_seen(sync::Observation::Kind::marker_ttl));
-}
-
-/// The payload of one statement of `write`. `rows` are of its table.
-Bytes encode_alone(const sync::OwedStatement& write, std::string_view text, const std::vector<sync::OwedResync>& rows) {
-    const auto& table = rows.front();
-    Bytes frame, payload;
-    cql::encode_query(frame, {}, text, {.consistency = cql::Consistency::local_quorum});
-    if (const auto ttl = write.default_ttls.of(table.keyspace, table.table))
-        sync::DefaultTtls::append(payload, table.keyspace, table.table, *ttl);
-    sync::encode_owed_statement(write.acceptance, {}, {}, rows, frame, payload, sync::AddsToLists::no,
-                                write.for_both ? sync::ForBoth::yes : sync::ForBoth::no);
-    return payload;
-}
-
-struct KeyOnlyInserts {
-    std::vector<Bytes> payloads;
-    std::set<sync::OwedResync> rows;
-    /// The longest TTL of those that cannot be sent alone, or that the shadow has already rejected alone.
-    std::optional<std::int64_t> lost_ttl;
-};
-
-/// Reads the disk. An unreadable entry has none, so that an operator can drop it.
-KeyOnlyInserts read_key_only_inserts(const journal::Journal& journal, journal::EntryId id, const cql::Schema& schema,
-                                     const sync::Observations& observations) {
-    KeyOnlyInserts inserts;
-    const auto payload = journal.read(id);
-    if (!payload) return inserts;
-    const auto owed = sync::decode_owed(payload.value());
-    const auto* write = owed ? std::get_if<sync::OwedStatement>(&owed.value()) : nullptr;
-    if (write == nullptr) return inserts;
-    const auto picture = sync::picture_of(owed.value(), &schema);
-    if (!picture) return inserts;
-    for (const auto& one : picture.value().statements) {
-        const auto statement = cql::parse(std::string_view(one.cql.empty() ? one.text : one.cql));
-        for (const auto& part : statement.parts()) {
-            std::vector<sync::OwedResync> rows;
-            std::ranges::copy_if(write->rows, std::back_inserter(rows), [&part](const sync::OwedResync& row) {
-                return row.table == part.table.name && (!part.table.qualified() || row.keyspace == part.table.keyspace);
-            });
-            const auto* table = rows.empty() ? nullptr : schema.table(rows.front().keyspace, rows.front().table);
-            if (table == nullptr || !may_set_hidden_ttl(part, one, *table, observations)) continue;
-            const bool is_whole = !one.cql.empty() && (statement.children.empty() || !statement.with.timestamp);
-            auto alone = is_whole ? encode_alone(*write, part.range.in(statement.text), rows) : Bytes();
-            if (!is_whole || alone == payload.value()) {
-                std::int64_t ttl = write->default_ttls.of(table->keyspace, table->name).value_or(table->default_ttl);
-                const auto given = literal_of(part.with.ttl, one);
-                std::from_chars(given.data(), given.data() + given.size(), ttl);
-                inserts.lost_ttl = std::max(inserts.lost_ttl.value_or(0), ttl);
-                continue;
-            }
-            inserts.payloads.push_back(std::move(alone));
-            inserts.rows.insert(rows.begin(), rows.end());
-        }
-    }
-    return inserts;
 }
 
 /// A failover takes the resync of a row for an unacknowledged write. It lists a range as at risk.
@@ -184,7 +101,9 @@ Task<Result<std::vector<sync::OwedResync>>> SetAside::keep_key_only_inserts(jour
     auto schema = schema_of_values(with);
     if (!is_for_shadow || !schema || INJECT("control.discard_marker_ttl")) co_return std::vector<sync::OwedResync>();
     auto read = [&journal = journal_, id = entry.id, schema = std::move(schema), seen = with.evidence.observations] {
-        return read_key_only_inserts(journal, id, *schema, *seen);
+        // An unreadable entry has none, so that an operator can drop it.
+        const auto payload = journal.read(id);
+        return payload ? sync::find_key_only_inserts(payload.value(), *schema, *seen) : sync::KeyOnlyInserts();
     };
     const auto inserts = co_await call_on(background_, std::move(read));
     if (inserts.lost_ttl) {

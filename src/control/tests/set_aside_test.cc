@@ -177,6 +177,42 @@ TEST_F(SetAsideTest, OnlyTheLockOfADroppedBatchStaysPending) {
     });
 }
 
+TEST_F(SetAsideTest, ADroppedLockThatCannotBeSentAloneLosesItsTtl) {
+    with_world([this](World& world, SetAside& set_aside) -> Task<void> {
+        const auto shadowed = co_await world.take_to("acme", routing::Phase::shadow_async);
+        EXPECT_TRUE(shadowed);
+        const auto acme = world.migration("acme").id;
+        auto& observations = *world.coordinator->surroundings().evidence.observations;
+        const auto loss = sync::Observation::lost_ttls_of(acme);
+        const Bytes seven{Byte{0}, Byte{0}, Byte{0}, Byte{7}};
+        struct Case {
+            const char* columns;
+            cql::CellView last_value;
+            bool is_lock;
+        };
+        // `former_id` is the name that `id` had before a RENAME.
+        const std::vector<Case> cases{{"id, total) VALUES ('a', 1, ?", cql::CellView::unset(), true},
+                                      {"former_id) VALUES ('a', ?", cql::CellView(BytesView(seven)), true},
+                                      {"id, total) VALUES ('a', 1, ?", cql::CellView(BytesView(seven)), false}};
+        const std::vector<sync::OwedResync> rows{{"shop", "orders", {Byte{'a'}}}};
+        for (const auto& one : cases) {
+            const auto text = std::string("INSERT INTO orders (system_domain_id, ") + one.columns + ") USING TTL 60";
+            Bytes frame, payload;
+            cql::encode_query(frame, {}, text, {.values = {&one.last_value, 1}, .timestamp = 1000});
+            sync::encode_owed_statement(sync::testing::kAccepted, "shop", {}, rows, frame, payload);
+            const auto id = co_await refused(journal_.get(), acme.value(), payload);
+            const auto written_at = journal_->set_aside_entry(journal::EntryId(id))->entry.appended_at;
+            SetAsideOrder all;
+            const auto report = co_await set_aside.drop(all);
+            EXPECT_THAT(report.value().done, ElementsAre(id));
+            EXPECT_THAT(journal_->owed(1, 10), IsEmpty()) << text;
+            auto seen = observations.all();
+            EXPECT_EQ(seen[loss], one.is_lock ? written_at / 1'000'000 + 61 : 0) << text;
+            observations.erase(loss);
+        }
+    });
+}
+
 TEST_F(SetAsideTest, DropLeavesATrace) {
     with_world([this](World& world, SetAside& set_aside) -> Task<void> {
         const auto acme = world.migration("acme").id.value();
