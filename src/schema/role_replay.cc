@@ -180,11 +180,20 @@ Task<RoleOutcome> RoleReplay::send(const OwedSchemaChange* change, const Parts* 
         }
     }
     auto text = with_hash(parts->stored.text, hash);
-    auto outcome = co_await send_hashed(session.get(), std::move(text));
+    auto outcome = co_await send_hashed(change, session.get(), std::move(text));
     co_return outcome;
 }
 
-Task<RoleOutcome> RoleReplay::send_hashed(cluster::Session* session, std::string text) const {
+Task<void> RoleReplay::store_error(OwedSchemaChange change, std::string error) const {
+    change.error = std::move(error);
+    co_await context_.owed_schema->update(std::move(change));
+    if (!context_.on_pending_schema) co_return;
+    auto storing = context_.on_pending_schema();
+    co_await std::move(storing);
+}
+
+Task<RoleOutcome> RoleReplay::send_hashed(const OwedSchemaChange* change, cluster::Session* session,
+                                          std::string text) const {
     const auto statement = RoleStatement::parse(text);
     auto reply = co_await send_role_statement(session, text, deadline());
     if (error_code(reply) != cql::ErrorCode::syntax_error || !takes_hash_by_update(*session, statement.hash))
@@ -192,16 +201,22 @@ Task<RoleOutcome> RoleReplay::send_hashed(cluster::Session* session, std::string
     const auto roles = co_await cluster::read_stored_roles(session, deadline());
     if (!roles) co_return outcome_of(roles.error());
     const bool had_role = roles.value().contains(statement.role);
+    // The CREATE may time out, or this process may die. A retry would then keep the random password.
+    const bool creates = !had_role && statement.verb == RoleStatement::Verb::create;
+    const RoleOutcome unfinished{RoleOutcome::Kind::not_taken, std::string(kHashMissingNote)};
+    if (creates) co_await store_error(*change, noted_error(*change, unfinished));
     const auto plain = with_password(text, random_password());
     reply = co_await send_role_statement(session, plain, deadline());
     auto outcome = RoleOutcome::of(statement, reply);
     const bool is_applied = outcome.kind == RoleOutcome::Kind::applied;
-    // A statement that timed out may have run too. The retry of a CREATE would then keep the random password.
-    if (!is_applied && outcome.kind != RoleOutcome::Kind::not_taken) co_return outcome;
+    if (!is_applied && outcome.kind != RoleOutcome::Kind::not_taken) {
+        if (creates) co_await store_error(*change, change->error);
+        co_return outcome;
+    }
     // IF EXISTS or IF NOT EXISTS may have left the role alone.
     if (had_role == (statement.verb == RoleStatement::Verb::create)) co_return outcome;
     if (is_applied) outcome = co_await update_hash(session, &statement, statement.hash, deadline());
-    if (!had_role && outcome.kind != RoleOutcome::Kind::applied) outcome.why.insert(0, kHashMissingNote);
+    if (creates && outcome.kind != RoleOutcome::Kind::applied) outcome.why.insert(0, kHashMissingNote);
     co_return outcome;
 }
 

@@ -38,7 +38,9 @@ class RoleReplay {
     /// The hash that the first cluster has now, if no pending change explains it. Otherwise it is empty.
     Task<std::string> read_newer_hash(const OwedSchemaChange* change, const RoleStatement* statement) const;
     Task<RoleOutcome> send(const OwedSchemaChange* change, const Parts* parts) const;
-    Task<RoleOutcome> send_hashed(cluster::Session* session, std::string text) const;
+    Task<RoleOutcome> send_hashed(const OwedSchemaChange* change, cluster::Session* session, std::string text) const;
+    /// Returns when a restart or the next leader would find this error.
+    Task<void> store_error(OwedSchemaChange change, std::string error) const;
     Task<void> conclude(OwedSchemaChange change, const Parts* parts, RoleOutcome outcome);
     void report(const OwedSchemaChange& change, SchemaChangeRecord::Outcome outcome, std::string why) const;
     Deadline deadline() const { return Deadline::in(Shard::here().clock(), context_.request_timeout); }

@@ -77,6 +77,8 @@ class OldTarget : public ::testing::Test {
         const bool is_create = one.text.starts_with("CREATE ROLE"), is_update = one.text.starts_with("UPDATE");
         if (is_update && std::exchange(overloads_update, false))
             return one.server->error(one, cql::ErrorCode::overloaded);
+        if (is_create) pending_at_create = pending();
+        if (is_create && refuses_create) return one.server->error(one, cql::ErrorCode::unauthorized);
         if (is_create && hashes.contains("app")) return one.server->acknowledge(one);  // IF NOT EXISTS
         EXPECT_TRUE(!is_update ||
                     one.text == "UPDATE system_auth.roles SET salted_hash = '$2a$10$hash' WHERE role = 'app'");
@@ -103,7 +105,8 @@ class OldTarget : public ::testing::Test {
     std::array<std::unique_ptr<cluster::Cluster>, 2> clusters;
     Context context;
     std::map<std::string, std::string> hashes;  ///< of the target's roles
-    bool overloads_update = false, times_out_create = false;
+    std::vector<OwedSchemaChange> pending_at_create;
+    bool overloads_update = false, times_out_create = false, refuses_create = false;
 };
 
 TEST_F(OldTarget, AHashIsSetByAnUpdateUnlessTheStatementLeftTheRoleAlone) {
@@ -133,6 +136,26 @@ TEST_F(OldTarget, ARoleWhoseCreationTimedOutGetsItsHash) {
     EXPECT_TRUE(replay());
     EXPECT_EQ(hashes["app"], kHash);
     EXPECT_TRUE(pending().empty());
+}
+
+TEST_F(OldTarget, ARoleGetsItsHashAfterACrashBeforeTheUpdate) {
+    add_pending("CREATE ROLE IF NOT EXISTS");
+    EXPECT_TRUE(replay());
+    // The next process finds the role and the change as they were just after the CREATE.
+    set_hash("app", "random");
+    RoleReplay roles(context);
+    EXPECT_TRUE(loop.run<bool>([&] { return roles.apply(pending_at_create.at(0)); }));
+    EXPECT_EQ(hashes["app"], kHash);
+}
+
+TEST_F(OldTarget, ARefusedCreateLeavesALaterNamesakeAlone) {
+    refuses_create = true;
+    add_pending("CREATE ROLE IF NOT EXISTS");
+    for (int attempt = 0; attempt < 2; ++attempt) EXPECT_TRUE(replay());
+    refuses_create = false;
+    set_hash("app", "old");
+    EXPECT_TRUE(replay());
+    EXPECT_EQ(hashes["app"], "old");
 }
 
 TEST_F(OldTarget, NoPasswordChangesWhileTheRolesCannotBeRead) {
