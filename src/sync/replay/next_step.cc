@@ -68,7 +68,7 @@ std::optional<Step> delivery_step(const Item& item, const ItemProgress& progress
         facts.is_primary && item.kind != Item::Kind::list_write && (!facts.is_recovered || item.entry.is_retried);
     if (facts.is_too_old && is_missing) return reject_because(kTooOld);
     if (facts.is_overtaken && is_missing && item.kind == Item::Kind::mutation) return reject_because(kOvertaken);
-    if (facts.is_too_old || facts.is_overtaken) return std::nullopt;
+    if ((facts.is_too_old && (facts.is_primary || !progress.renews_marker)) || facts.is_overtaken) return std::nullopt;
     // Until the primary is known to have the write, a resync of its rows would delete it from the shadow.
     if (item.kind == Item::Kind::unconfirmed && progress.delivery == Delivery::unsent)
         return Step{Action::send_to_primary};
@@ -80,7 +80,7 @@ bool needs_resync(const Item& item, const ItemProgress& progress, const ItemFact
     if (progress.stage == Stage::resynced || facts.scope == ItemFacts::Scope::gone || INJECT("sync.drop_resync"))
         return false;
     if (item.kind == Item::Kind::batch || item.rows.empty()) return false;
-    if (!item.is_statement()) return true;
+    if (!item.is_statement() || progress.renews_marker) return true;
     // Resyncs do not wait for a rejected write, so they may have left no tombstone over one that is retried.
     return progress.delivery != Delivery::sent ||
            (item.entry.is_retried && !facts.is_primary && !INJECT("sync.trust_retried"));

@@ -48,6 +48,9 @@ struct ItemProgress {
     /// The shadow has no update of this counter on its way, and a follow-up covers those of the primary. So the resync
     /// does not wait for them, and is not final.
     bool is_provisional = false;
+    /// The write only INSERTs keys, and its resync has found such a row on both clusters. No read shows their TTLs, so
+    /// the shadow gets the write however old it is, and another resync follows.
+    bool renews_marker = false;
     bool has_follow_up = false;
     bool is_promoted = false;
     bool is_rejected = false;

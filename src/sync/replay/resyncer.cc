@@ -9,6 +9,7 @@
 #include "cql/protocol/error_phrases.h"
 #include "sync/io/requester.h"
 #include "sync/pending/at_risk_log.h"
+#include "sync/pending/key_only_inserts.h"
 
 namespace penumbra::sync {
 
@@ -42,11 +43,8 @@ std::string describe_refusals(const Rows& rows, const Report& report) {
     return text;
 }
 
-/// Whether a refused statement may have changed the TTL of a key-only row that both clusters have. No read shows that.
-bool may_renew_marker(const QueuedItem& queued, const cql::Table& table, const Report& report,
-                      const Observations& observations) {
-    if (queued.progress.delivery != ItemProgress::Delivery::refused || INJECT("sync.resync_refused_renewal"))
-        return false;
+/// Whether both clusters have a key-only row whose TTL a statement may have changed. No read shows that.
+bool may_renew_marker(const cql::Table& table, const Report& report, const Observations& observations) {
     const bool is_unchanged_key_only = report.rows > 0 && report.cells == 0 && report.statements == 0;
     return is_unchanged_key_only && (table.default_ttl > 0 || observations.contains({Observation::Kind::marker_ttl,
                                                                                      table.keyspace, table.name}));
@@ -339,9 +337,19 @@ Task<StepOutcome> Resyncer::judge(const Target* target, const Result<Report>* re
         auto why = describe_refusals(rows, report);
         co_return cql::reports_unknown_name(why) ? await_schema(rows, why) : StepOutcome{OutcomeKind::refused, why};
     }
-    if (const auto& queued = *target->step.queued;
-        may_renew_marker(queued, target->shape->table(), report, *context_.evidence.observations))
-        co_return StepOutcome{OutcomeKind::refused, queued.progress.error};
+    if (const auto& seen = *context_.evidence.observations; may_renew_marker(target->shape->table(), report, seen)) {
+        const auto& item = target->step.item();
+        auto& progress = target->step.queued->progress;
+        if (progress.delivery == ItemProgress::Delivery::refused && !INJECT("sync.resync_refused_renewal"))
+            co_return StepOutcome{OutcomeKind::refused, progress.error};
+        if (item.kind == Item::Kind::mutation && progress.delivery == ItemProgress::Delivery::unsent &&
+            !progress.renews_marker && !INJECT("sync.resync_old_renewal")) {
+            const auto payload = context_.journal.read(item.id());
+            if (!payload) co_return outcome_of(payload.error());
+            progress.renews_marker = find_key_only_inserts(payload.value(), *target->schemas.from, seen).is_whole_write;
+            if (progress.renews_marker) co_return StepOutcome{OutcomeKind::not_yet};
+        }
+    }
     if (report.repaired >= report.differences) co_return StepOutcome{};
     if (findings.awaits_primary || findings.expires_now)
         co_return StepOutcome{OutcomeKind::not_yet, {}, 2 * context_.options.retry.first_pause};

@@ -453,6 +453,31 @@ TEST(Expiry, ARenewalThatTheShadowRefusesIsRejected) {
     });
 }
 
+TEST(Expiry, ARenewalThatIsOlderThanTheGraceLivesOnTheShadow) {
+    Scenario::play({}, [](Scenario& scenario) {
+        move_locks(scenario, 0, 0, Phase::shadow_sync);
+        scenario.world().explain_differences();
+        ASSERT_TRUE(Client(scenario.deployment().contact_points())
+                        .execute({"ALTER TABLE shop.locks WITH gc_grace_seconds = 10"}));
+        insert_lock(scenario, 1, 120);
+        scenario.set_links(Side::target, network::cut);
+        std::this_thread::sleep_for(Seconds(10));
+        insert_lock(scenario, 1, 300);
+        insert_lock(scenario, 2, 300);
+        write_lock(scenario, "DELETE FROM shop.locks", "= 2");
+        std::this_thread::sleep_for(Seconds(20));
+        scenario.set_links(Side::target, network::open);
+        Scenario::await("the replay", Seconds(60), [&] { return scenario.migration("acme").pending == 0; });
+        // No verify may copy the lock again.
+        scenario.set_links(Side::target, network::cut);
+        std::this_thread::sleep_for(Seconds(120));
+        auto& target = scenario.world().site(Side::target).cluster();
+        EXPECT_EQ(target.read("SELECT name FROM shop.locks").value().print(), "(1)");
+        std::this_thread::sleep_for(Seconds(170));
+        EXPECT_EQ(rows_on_target(scenario), 0U);
+    });
+}
+
 TEST(Expiry, ARejectedRenewalOutlastsResyncAndDrop) {
     Scenario::play({}, [](Scenario& scenario) {
         auto& world = scenario.world();
