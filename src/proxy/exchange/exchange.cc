@@ -457,7 +457,6 @@ void Exchange::on_request_deadline() {
             cql::ErrorCode::overloaded,
             "the request timed out waiting for other conditional writes to its partition; it was not executed");
     }
-    if (write_.shadow().abort_copy()) return;
     if (gates_.is_waiting() || flags_.waits_for_schema) {
         gates_.count_failure();
         gates_.end_hold();

@@ -244,6 +244,12 @@ bool MirroredWrite::time_out_intents() {
 void MirroredWrite::time_out() {
     if (response_.is_answered()) return;
     if (is_refused_for_good()) return response_.answer_kept();
+    if (shadow_.is_reading_back()) {
+        // The shadow is not at fault, so the journal must not stand in for it. It is too late to send anything.
+        if (!INJECT("proxy.acknowledge_uncopied_row")) carry_out(MergeStep::tell_of_shadow);
+        shadow_.abort_copy();
+        return;
+    }
     if (pending_.state() != Owing::appending) return;
     // A crash could still lose the entry, so the write must not be acknowledged.
     const auto destination = routing::other(primary_.side());

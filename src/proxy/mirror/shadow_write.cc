@@ -254,7 +254,8 @@ void ShadowWrite::record_end(const cql::FrameView* frame, const Error* error) {
 
 void ShadowWrite::on_deadline() {
     if (conditional_ && !direct_effect_) {
-        if (primary_.is_in_flight()) conditional_->forfeit_turn();
+        // A copy has its own deadlines, so only a proxy that stops ends one here.
+        if (!abort_copy() && primary_.is_in_flight()) conditional_->forfeit_turn();
     } else if (leg_.is_in_flight()) {
         give_up(
             {Errc::timeout, fmt::format("the {} cluster did not respond in time", routing::to_string(leg_.side()))});

@@ -60,6 +60,10 @@ class ShadowWrite {
     void give_up(const Error& why);
     /// Ends a RowCopy without waiting for a cluster. Returns false if none is running.
     bool abort_copy();
+    /// Whether a RowCopy still waits for the primary, so that the shadow has got nothing.
+    bool is_reading_back() const {
+        return conditional_ && conditional_->is_copying() && !conditional_->has_sent_copy();
+    }
 
     /// These three follow ShadowGrace.
     void begin_grace();

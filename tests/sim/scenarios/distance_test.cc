@@ -167,6 +167,31 @@ TEST_P(Distance, CheckTellsTheRoundTrip) {
     });
 }
 
+// The writes take turns, so the last one is still being read back at its deadline.
+TEST(SiteLoss, ASlowReadBackAcknowledgesNothingThatTheShadowLacks) {
+    Scenario::play({}, [](Scenario& scenario) {
+        constexpr Millis kReadBack{900};
+        constexpr int kWrites = kRequestTimeout / kReadBack + 1;
+        auto& target = scenario.world().site(Side::target).cluster();
+        scenario.begin("acme", Phase::shadow_sync);
+        scenario.world().site(Side::source).cluster().delay_reads_with("WRITETIME(", kReadBack);
+        int acknowledged = 0;
+        const auto insert = [&](int id) {
+            const auto text =
+                fmt::format("INSERT INTO shop.orders (tenant_id, id, n) VALUES ('acme', {}, 1) IF NOT EXISTS", id);
+            if (!Client(scenario.deployment().contact_points()).execute({text})) return;
+            ++acknowledged;
+            const auto read = fmt::format("SELECT n FROM shop.orders WHERE tenant_id = 'acme' AND id = {}", id);
+            EXPECT_EQ(target.read(read).value().print(), "(1)") << text;
+        };
+        std::vector<std::future<void>> clients(kWrites);
+        for (int number = 0; number < kWrites; ++number)
+            clients[number] = std::async(std::launch::async, insert, 100 + number);
+        for (auto& client : clients) client.get();
+        EXPECT_EQ(acknowledged, kWrites - 1);
+    });
+}
+
 INSTANTIATE_TEST_SUITE_P(Far, Distance,
                          testing::Combine(testing::Values(Side::source, Side::target), testing::Values(0, 80, 150)),
                          [](const auto& test) {
