@@ -79,7 +79,6 @@ struct Shared {
     tcp::acceptor acceptor{context};
     asio::steady_timer accept_again{context};
     asio::steady_timer stop_limit{context};
-    asio::steady_timer stop_poll{context};
 };
 
 void accept_next(Shared& shared);
@@ -95,6 +94,7 @@ class Session : public std::enable_shared_from_this<Session> {
         shared_.handshakes.remove(this);
         if (is_stream_) --shared_.streams;
         accept_next(shared_);  // there is room for one more
+        if (shared_.stopping && shared_.sessions.empty()) shared_.context.stop();
     }
     Session(const Session&) = delete;
 
@@ -343,18 +343,6 @@ void accept_next(Shared& shared) {
     });
 }
 
-/// Ends the loop when the last session is gone.
-void wait_for_sessions(Shared& shared) {
-    if (shared.sessions.empty()) {
-        shared.context.stop();
-        return;
-    }
-    shared.stop_poll.expires_after(std::chrono::milliseconds(5));
-    shared.stop_poll.async_wait([&shared](beast::error_code cancelled) {
-        if (!cancelled) wait_for_sessions(shared);
-    });
-}
-
 Error listen_error(const Endpoint& at, const boost::system::error_code& error) {
     std::string why = error.message();
     if (error == boost::system::errc::address_in_use)
@@ -427,7 +415,7 @@ void Server::stop(Nanos patience) {
         shared.stop_limit.async_wait([&shared](beast::error_code cancelled) {
             if (!cancelled) shared.context.stop();
         });
-        wait_for_sessions(shared);
+        if (shared.sessions.empty()) shared.context.stop();  // Otherwise the last session stops it.
     });
     state_->thread.join();
     {

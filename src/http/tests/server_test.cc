@@ -68,6 +68,16 @@ TEST(Server, EventStreamsLeaveRoomForRequests) {
     EXPECT_THAT(other.read_all(), StartsWith("HTTP/1.1 200"));
 }
 
+TEST(Server, TheLastSessionEndsAStop) {
+    const auto server = Server::start({.listen = loopback()}, answer).value();
+    RawClient idle(server->local()), watching(server->local());
+    watching.send(kWatch);
+    EXPECT_THAT(watching.read_until("data: {}\n\n"), HasSubstr("data: {}\n\n"));
+    const auto patience = Deadline::in(Clock::system(), 60s);
+    server->stop(60s);
+    EXPECT_FALSE(patience.passed(Clock::system().now()));
+}
+
 TEST(Server, AStreamSaysAgainOnlyWhatHasChanged) {
     std::atomic<int> asked{0};
     ServerOptions options;
