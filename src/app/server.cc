@@ -692,7 +692,7 @@ Task<void> live(Server* server, Purpose purpose, StopSignal* stop, int* exit_sta
         *exit_status = co_await replay_all(server, stop);
     } else if (started) {
         while (!stop->requested()) {
-            co_await sleep(10s, stop);
+            co_await sleep(10s, stop);  // The memory that was freed in this time is released together.
             release_free_memory();
         }
     } else {
@@ -753,12 +753,14 @@ int run_server(Settings& settings, const Build& build, Purpose purpose) {
         });
         FileWatch files(settings);
         std::thread listener([&] {
+            // The tick checks the deadline of a stop, and polls the files that another process may replace.
             const timespec tick{0, 200'000'000};
             Deadline end_by;
-            while (!over) {
+            for (;;) {
                 if (end_by.passed(Clock::system().now())) end_at_once();
                 siginfo_t sent{};
                 const int signal = sigtimedwait(&signals, &sent, &tick);
+                if (over) return;
                 if (signal == SIGHUP || (signal <= 0 && files.have_changed())) {
                     control.post([&server, &settings, signal, next = read_again(settings)] {
                         if (signal == SIGHUP) server.reload_certificates();
@@ -780,6 +782,7 @@ int run_server(Settings& settings, const Build& build, Purpose purpose) {
             return ended && gate.holders() == 0;
         });
         over = true;
+        ::kill(::getpid(), SIGTERM);  // wakes the listener
         listener.join();
     }
     return exit_status;

@@ -48,5 +48,15 @@ TEST(BusyRestart, KeepsTheProof) {
     });
 }
 
+TEST(IdleStop, DoesNotWaitForTheTickOfTheSignalThread) {
+    Scenario::play({}, [](Scenario& scenario) {
+        auto& proxy = scenario.deployment().proxies().front();
+        const auto began = elapsed();
+        ASSERT_TRUE(scenario.deployment().stop(proxy));
+        EXPECT_LT(elapsed() - began, Millis(200));
+        EXPECT_EQ(proxy.process->exit_status()->code, 0);
+    });
+}
+
 }  // namespace
 }  // namespace penumbra::sim::rounds
