@@ -417,7 +417,8 @@ Task<void> FleetNode::watch_leader() {
             const auto read = co_await read_migrations();
             if (read) co_await publish();
         }
-        co_await membership_->changed().wait(Deadline::never());  // Each beat notifies it too.
+        // Each read of etcd notifies it. So does each beat, which finds a silent leader and retries a failed read.
+        co_await membership_->changed().wait(Deadline::never());
     }
 }
 
@@ -436,7 +437,8 @@ Task<void> FleetNode::run() {
             sent_at_ = Shard::here().now();
             co_await resume_paused();
             co_await yield_if_cut_off();
-            co_await membership_->changed().wait(Deadline::never());  // Each beat notifies it too.
+            // Each beat is an input, so it times the pause and the yield, and samples `store_is_lost_`.
+            co_await sender_->await_work_or_input();
         }
     }
 }

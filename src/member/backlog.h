@@ -57,6 +57,8 @@ class Backlog {
     /// Those of `shadowed`, and the default scope, that a loss of the backlog would affect.
     fleet::Scopes scopes(const fleet::Scopes& shadowed) const;
     bool is_empty() const;
+    /// Notified when the journal offers an entry. The other stores notify nothing.
+    const Notifier& offers_changed() const { return stores_.journal.offers_changed(); }
     journal::EntryId next_id() const { return stores_.journal.next_id(); }
 
     /// The next items to hand over, about a megabyte. Leaves out what a request is still working on.

@@ -10,6 +10,14 @@ bool JournalSender::has_work() const {
     return !member.is_leader() && (std::ranges::any_of(member.record().journals, is_ours) || !backlog_.is_empty());
 }
 
+Task<void> JournalSender::await_work_or_input() const {
+    std::vector<const Notifier*> notifiers(1, &membership_.changed());
+    // A leader replays its own journal.
+    if (!membership_.member().is_leader()) notifiers.push_back(&backlog_.offers_changed());
+    const auto seen = Notifier::version_of(notifiers);
+    if (!has_work()) co_await Notifier::wait_for_any(notifiers, seen, Deadline::never());
+}
+
 Task<Status> JournalSender::send() {
     constexpr std::size_t kPartBytes = 60 << 10;
     if (!membership_.leader() || !membership_.is_settled()) co_return fail(Errc::unavailable, "no leader is ready");

@@ -14,6 +14,8 @@ class JournalSender {
     JournalSender(Membership& membership, Backlog& backlog) : membership_(membership), backlog_(backlog) {}
 
     bool has_work() const;
+    /// Returns at the member's next input, or earlier if there may be work.
+    Task<void> await_work_or_input() const;
     /// Sends one batch. Requires that this proxy runs no workflow.
     Task<Status> send();
 

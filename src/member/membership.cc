@@ -324,7 +324,9 @@ proxy::FleetPart Membership::part() {
 }
 
 void Membership::tell_shards() {
-    const auto standing = member_.standing(lease_clock());
+    const auto now = lease_clock();
+    const auto standing = member_.standing(now);
+    const bool had_lease = standing_->load().leads(now);
     // What the leader before has changed last must be in our routes first.
     const bool has_routes = !store_.view().is_behind;
     const bool may_lead = has_routes && !gave_up_ && routed_ == member_.record().term;
@@ -332,6 +334,10 @@ void Membership::tell_shards() {
     const bool is_awake = fleet::holds(fleet::Rule::was_not_stopped, hang_ups_ == 0);
     standing_->set(may_lead ? standing.leads_until : SteadyTime{}, has_routes ? standing.member_until : SteadyTime{},
                    {standing.term, standing.round}, is_awake ? standing.awake_until : SteadyTime{});
+    // Requests wait for the lease in the same queue as for an announcement. The post wakes them after settle_all() has
+    // begun, which would wait for them otherwise. No client is served before the first settle.
+    if (settled_ && !had_lease && standing_->load().leads(now))
+        control_.post([&proxy = proxy_] { proxy.allow_writes({}); });
     if (!std::exchange(publishing_, true)) gate_.spawn(publish());
 }
 

@@ -198,6 +198,8 @@ void ProxyShard::sweep() {
     const bool has_more = services_.deadlines().expire(now);
     if (const auto& options = services_.options(); options.speculate_after > Nanos(0) && !has_more)
         services_.deadlines().visit_slow(now - options.speculate_after + options.request_timeout);
+    // This is the deadline of a waiting request, and its next attempt at another proxy. A new leader, this proxy's
+    // lease and an announcement wake the queue at once.
     if (services_.has_leader_link() && services_.leader().has_waiting()) services_.leader().look_again(now);
     exchanges_.trim();
     report_cell_removals(services_);

@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "etcd/tests/etcd_server.h"
+#include "member/journal_sender.h"
 #include "proxy/tests/support/peer_context.h"
 #include "proxy/tests/support/world.h"
 #include "storage/tests/temp_directory.h"
@@ -77,6 +78,7 @@ class FleetTest : public ::testing::Test {
         std::unique_ptr<Membership> member;
         bool leads() const { return member->member().is_leader(); }
         std::uint64_t epoch = 100;
+        std::optional<Phase> phase;  ///< in place of the record's
     };
 
     FleetTest() : second_context_(proxy::testing::peer_context(*first_context_)) {
@@ -131,7 +133,7 @@ class FleetTest : public ::testing::Test {
         ASSERT_TRUE(joined) << joined.error().what;
     }
     static Task<Status> follow(FleetTest* self, One* one, std::shared_ptr<const fleet::Record> record) {
-        const auto phase = record->scope(kAcme).phase;
+        const auto phase = one->phase.value_or(record->scope(kAcme).phase);
         co_await one->proxy->publish(World::router(phase, Phase::source_only, self->world_.schema(), ++one->epoch));
         co_return ok();
     }
@@ -211,6 +213,47 @@ TEST_F(FleetTest, AScopeMovesOnceEveryProxyHasLeftItToTheLeader) {
     world_.loop.until([this] { return first_.leads(); });
     EXPECT_TRUE(first_.member->awaits_journal(kAcme));
     EXPECT_FALSE(first_.member->may_resync(kAcme));
+}
+
+TEST_F(FleetTest, TheLeaseWakesTheRequestsThatWaitForIt) {
+    const std::string read = "SELECT v FROM app.rows WHERE tenant = 'acme'";
+    first_.phase = Phase::shadow_sync;
+    join(first_, 1);
+    auto& leader = *first_.member;
+    auto& shard = world_.loop.shard();
+    auto client = this->client(first_);
+    const auto give_up = [&leader] { leader.give_up({Errc::io, "the disk is full"}); };
+    world_.loop.until([&] { return leader.leads(); });
+    world_.loop.on(give_up);
+    const auto waiting = client->query(read);
+    ASSERT_TRUE(Client::is_result(client->run("SELECT v FROM app.rows WHERE tenant = 'birch'")));
+    ASSERT_TRUE(client->answers[waiting].empty());
+
+    // The lease lasts only for two messages, which is too short for the sweep.
+    world_.loop.on([&] {
+        leader.follow_record();
+        EXPECT_TRUE(leader.leads());
+        shard.post([&] { shard.post(give_up); });
+    });
+    client->wait(waiting);
+    EXPECT_EQ(std::ranges::count(world_.source->asked, read, &proxy::testing::LyingServer::Asked::text), 1);
+}
+
+TEST_F(FleetTest, AFollowersJournalWakesItsSender) {
+    prepare(first_, 1);  // It does not start, so no beat comes.
+    auto& journal = *world_.journal;
+    Backlog backlog({journal, journal, *world_.range_orders, *world_.follow_ups, world_.owed_schema()});
+    const JournalSender sender(*first_.member, backlog);
+    Gate waiting;
+    world_.loop.on([&] { waiting.spawn(sender.await_work_or_input()); });
+    EXPECT_EQ(waiting.holders(), 1U);
+
+    BacklogItems items{{BacklogItem::Kind::pending, {{}, 1, kAcme.value(), 100}}};
+    sync::encode_owed_resync({"app", "rows", Bytes(4, 7)}, items[0].payload);
+    EXPECT_TRUE(world_.loop.run<Status>([&] { return backlog.add(&items, nullptr); }));
+    world_.loop.until([&] { return waiting.holders() == 0; });
+    EXPECT_TRUE(sender.has_work());
+    world_.loop.on([&] { first_.member.reset(); });
 }
 
 TEST_F(FleetTest, ALeaderThatGivesUpOrLeavesChangesNothingAndAdmitsNobodyOnceItIsGone) {
