@@ -80,7 +80,7 @@ Task<void> WriteKeeper::follow_load() {
         if (!grown && !std::exchange(has_failed, true))
             log_.warn("/dev/shm is full, so a restart of a cluster may put whole tables in doubt",
                       {kv("error", grown.error())});
-        co_await sleep(Millis(250), &stop_);
+        co_await sleep(Millis(250), &stop_);  // between two samples of the write rate
     }
 }
 
@@ -103,7 +103,7 @@ Task<void> WriteKeeper::expire(Shard* background) {
         const Micros age(total.entries > 0 ? Shard::here().clock().wall_micros() - total.oldest_appended_at : 0);
         writes_.expire(std::max(age, Micros(0)), has_unlisted ? std::nullopt : std::optional(linger));
         tables_changed_.notify();
-        co_await sleep(Seconds(2), &stop_);
+        co_await sleep(Seconds(2), &stop_);  // between two samples of the written tables and of ages
     }
 }
 

@@ -386,7 +386,9 @@ Task<void> Coordinator::measure(Coordinator* self) {
         co_await self->state_watch_.see_disk();
         co_await self->health_.poll();
         co_await self->history_.poll();
+        // A lag grows without an event, and the counts of pending writes change with each write.
         self->state_watch_.see_pending();
+        // These rows expire by the wall clock. It may jump, so no timer can be set for them.
         self->state_watch_.see_lost_ttls();
         self->state_watch_.see_journal_demand();
     }

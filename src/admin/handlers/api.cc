@@ -28,7 +28,7 @@ auto no_such_path(const http::Request& request) {
 }
 
 constexpr std::size_t kJobsShown = 200;
-constexpr Nanos kEventPause = Seconds(1);
+constexpr Nanos kEventPause = Seconds(1);  ///< between two samples of the status, which has rates and ages
 
 Result<control::ChangeOrder> parse_change(std::string name, Command command, std::string_view text) {
     TRY(auto body, Body::parse(text));

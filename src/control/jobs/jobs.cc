@@ -513,6 +513,7 @@ Task<void> Jobs::run(Jobs* self, RunningPtr job, MoverOrder order) {
 
 Task<void> Jobs::flush_loop(Jobs* self, RunningPtr job) {
     while (!job->over) {
+        // The progress of this time shares one write to the store.
         co_await sleep(flush_interval(self->running_.size()), &job->wake_flusher);
         if (!job->over) co_await self->flush(job, false);
     }

@@ -41,7 +41,7 @@ Task<void> UsageKeeper::run() {
         if (is_full) budget_spent_until_ = std::min(budget_spent_until_, now);
         const bool is_due = is_failing_ || is_full || now >= rewrite_at_;
         co_await save(is_due ? Save::rewrite : Save::append);
-        co_await sleep(kGather, &stop_);
+        co_await sleep(kGather, &stop_);  // The news of this time share one write.
     }
     // A store that does not answer must not delay the next leader.
     if (!is_failing_) co_await save(Save::rewrite);

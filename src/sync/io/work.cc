@@ -74,7 +74,7 @@ Task<bool> Work::goes_on(const Error& error, std::size_t attempt, WaitNote::Wait
     const bool waits_it_out = options.note != nullptr && classify(error) == Failure::passing;
     if (!waits_it_out && attempt >= options.attempts) co_return false;
     if (attempt > 2) wait->say("client requests have not drained: " + error.what);
-    co_await sleep(Millis(100), &stop);
+    co_await sleep(Millis(100), &stop);  // between attempts
     co_return true;
 }
 

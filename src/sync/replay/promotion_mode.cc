@@ -194,7 +194,7 @@ Task<Status> PromotionMode::send(const RunningStep* step, const Statement* state
             if (error.code == Errc::server && !is_late(error) && ++server_errors == kMaxServerErrors)
                 co_return fail(error);
         }
-        co_await sleep(Millis(100), step->stop.get());
+        co_await sleep(Millis(100), step->stop.get());  // between attempts
     }
     co_return fail(Errc::cancelled, "stopped");
 }

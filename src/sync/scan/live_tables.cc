@@ -108,7 +108,7 @@ Task<Result<ShapePtr>> LiveTables::as_of_now(ShapePtr known) {
         if (from && to) {
             co_await changed.wait(seen, give_up, &work_.stop);
         } else {
-            co_await sleep(kLook, &work_.stop);
+            co_await sleep(kLook, &work_.stop);  // between attempts to read the schemas
         }
     }
 }
