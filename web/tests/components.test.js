@@ -4,14 +4,15 @@ import assert from "node:assert/strict";
 import test from "node:test";
 
 import { api } from "../src/api/client.ts";
+import { AuditLog } from "../src/components/audit.tsx";
 import { ClusterCard, PendingCard } from "../src/components/cards.tsx";
 import { FleetSection } from "../src/components/fleet.tsx";
-import { AtRiskSection } from "../src/components/health.tsx";
+import { AtRiskSection, HealthCard } from "../src/components/health.tsx";
 import { ProgressByTable } from "../src/components/jobs.tsx";
 import { MigrationButtons } from "../src/components/migration_buttons.tsx";
 import { fasterCluster } from "../src/components/reads.tsx";
 import { RolloutCard } from "../src/components/rollout_card.tsx";
-import { ShadowPanel } from "../src/components/shadows.tsx";
+import { FoldedFailovers, ShadowPanel } from "../src/components/shadows.tsx";
 import { outcomeOf } from "../src/dialogs/failover.tsx";
 import { requestOf } from "../src/dialogs/rollout.tsx";
 import { scopeOf } from "../src/dialogs/scope.tsx";
@@ -41,15 +42,37 @@ test("a standby says whether it is ready, why not, and since when", () => {
   const failover = outlook({ verdict: "unknown", detail: "billing cannot log in", ready: false });
   const unready = panel({ standbys: 3, migrations: 3, not_ready: 1, failover });
   assert.match(unready.textContent, /not ready to take over.*unknown1 of 3 migrations not ready. acme: Billing cannot log in/);
-  assert.deepEqual(textsOf(unready, "button.main"), []);
+  assert.deepEqual(textsOf(unready, "button.main"), ["See what acme needs"]);
+});
+
+test("the failover of a move is folded, and has its verdict", () => {
+  const shadows = [{ failover: outlook({ verdict: "not_copied", ready: false }), migrations: 1, not_ready: 1, standbys: 0, failed_over: 0 }];
+  const folded = rendered(FoldedFailovers, { overview: overview([], { status: status({ serving: { shadows } }) }) });
+  assert.deepEqual([...textsOf(folded, "details button"), ...decision(folded)], ["Fail over all to the target…", "not copied"]);
+});
+
+test("a migration offers no failover to a cluster that is down", () => {
+  const standby = migration({ phase: "target_primary", purpose: "standby", health: health({ next_action: null, failover: sourceDown }) });
+  assert.doesNotMatch(rendered(MigrationButtons, { migration: standby, isShadowUp: false }).textContent, /Fail over/);
+});
+
+test("a count of errors is not red, because it is no cause", () => {
+  const card = rendered(HealthCard, { migration: migration({ health: health({ client_errors: 161 }) }) });
+  assert.deepEqual([textsOf(card, ".error"), textsOf(card, ".warning")], [[], ["161"]]);
+});
+
+test("the audit log has times that one can compare with the marks", () => {
+  const entries = [{ at: "2026-11-22T16:00:00Z", command: "failover", outcome: "done" }];
+  assert.deepEqual(textsOf(rendered(AuditLog, { entries }), "time"), ["2026-11-22 16:00:00 UTC"]);
 });
 
 test("a migration has one main button, and the others are folded", () => {
-  const buttons = (more, state, gates) => rendered(MigrationButtons, { migration: migration({ ...more, health: health(state) }), gates });
+  const buttons = (more, state, gates) => rendered(MigrationButtons, { migration: migration({ ...more, health: health(state) }), isShadowUp: true, gates });
   const synced = { phase: "shadow_sync", next: "target_primary" };
   const closed = [{ gate: "copied", passed: true }, { gate: "users_ready", passed: false }];
   for (const [element, expected] of [
     [buttons({}, {}), ["Copy", "copy"]],
+    [buttons(synced, { next_action: "discard_newer" }), ["Discard the newer values…", "find the cause first"]],
     [buttons(synced, { next_action: "switch" }, closed), ["Switch to target_primary…", "1 gate is closed"]],
     [buttons({ ...synced, purpose: "standby" }, { next_action: null, failover: outlook() }), ["Fail over to the target…", "safe"]],
     [buttons({ phase: "target_primary", next: "target_only" }, { next_action: null, failed_over_at: "x", failover: sourceDown }), ["Reverse…", "not yet"]],

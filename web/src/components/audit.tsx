@@ -1,5 +1,5 @@
 import type { AuditEntry, Severity } from "../api/types.js";
-import { ago, millis, plural } from "../lib/text.js";
+import { ago, dateOf, millis, plural } from "../lib/text.js";
 import { Section } from "./basics.js";
 
 const SEVERITIES: Record<AuditEntry["outcome"], Severity> =
@@ -13,7 +13,7 @@ function Entry({ entry }: { entry: AuditEntry }) {
     forced && "forced", reason].filter(Boolean);
   return (
     <li data-severity={SEVERITIES[outcome]}>
-      <time dateTime={at} title={at}>{ago(at)}</time>
+      <time dateTime={at} title={ago(at)}>{dateOf(at)}</time>
       <div>
         <strong>{command}</strong>{from && to && ` ${from} → ${to}`}: {isStart ? "started" : outcome}{" "}
         <span class="quiet">{notes.join("; ")}</span>

@@ -1,7 +1,7 @@
 import type { Overview } from "../api/types.js";
 import { problemsOf } from "../lib/findings.js";
 import { links, type Route } from "../lib/route.js";
-import { duration } from "../lib/text.js";
+import { duration, plural } from "../lib/text.js";
 import { Dot } from "./basics.js";
 
 const CONNECTIONS = { connecting: "connecting", live: "live", locked: "locked", lost: "no response; retrying" };
@@ -34,7 +34,7 @@ export function ProblemStrip({ overview, isLive }: { overview: Overview; isLive:
   if (!worst) return null;
   return (
     <p class="alert" data-severity={worst.severity}>
-      <Dot severity={worst.severity} />{worst.text}{others.length > 0 && `, and ${others.length} more`}.{" "}
+      <Dot severity={worst.severity} />{worst.text}{others.length > 0 && `, and ${plural(others.length, "more problem")}`}.{" "}
       <a href={links.overview()}>See the overview</a>
     </p>
   );

@@ -12,7 +12,7 @@ const AT_RISK_SHOWN = 50;
 
 export function HealthCard({ migration }: { migration: Migration }) {
   const { health, purpose, owed, oldest_owed_seconds } = migration;
-  const term = (name: string, value: string, isBad = false) => <div><dt>{name}</dt><dd class={isBad ? "error" : undefined}>{value}</dd></div>;
+  const term = (name: string, value: string, isBad = false) => <div><dt>{name}</dt><dd class={isBad ? "warning" : undefined}>{value}</dd></div>;
   return (
     <section class="card" aria-label="Health">
       <dl>

@@ -4,11 +4,11 @@ import { useState } from "preact/hooks";
 
 import { api } from "../api/client.js";
 import type { Job, Pace } from "../api/types.js";
-import { ConfirmDialog, Field } from "../dialogs/dialog.js";
+import { Field } from "../dialogs/dialog.js";
 import { capitalised, cellOf, count, duration, mebibytes, plural, words } from "../lib/text.js";
 import { countOrNone, NONE, percentOf } from "../lib/wording.js";
 import { useSession } from "../session.js";
-import { Buttons, CommandButton, DialogButton, Dot, Section, Table, useCommand } from "./basics.js";
+import { Buttons, CommandButton, Dot, Section, Table, useCommand } from "./basics.js";
 
 type TableProgress = NonNullable<Job["tables"]>[number];
 
@@ -120,23 +120,13 @@ function RunningJob({ job }: { job: Job }) {
 }
 
 function EndedJob({ job }: { job: Job }) {
-  const { kind, state, result, migration } = job;
+  const { kind, state, result } = job;
   const isClean = state === "done" && result.unread === 0 && (kind === "copy" ? !result.rejected : result.differences === result.repaired);
-  const discard = () => api.verify(migration, { repair: true, discard_newer: true }).then(() => `Started a repair of ${migration}.`);
   return (
     <section class="card">
       <h2>Last job: {kind}</h2>
       <p><Dot severity={isClean ? "ok" : "trouble"} />{outcomeOf(job)}</p>
       <ProgressByTable job={job} />
-      {job.repair && !isClean && Boolean(result.newer_on_shadow) && (
-        <Buttons>
-          <DialogButton dialog={
-            <ConfirmDialog title="Discard values that are newer on the shadow" name={migration} command={discard}>
-              A client may have bypassed Penumbra. The repair replaces these values and saves them in the undo log.
-            </ConfirmDialog>
-          }>Discard the newer values</DialogButton>
-        </Buttons>
-      )}
     </section>
   );
 }

@@ -22,12 +22,12 @@ const JOBS = {
   repair: "It writes only to the shadow, and saves what it removes for undo.",
 };
 
-export type MainStep = "failover" | "switch" | "reverse" | "complete" | keyof typeof JOBS;
+export type MainStep = "failover" | "switch" | "reverse" | "complete" | "discard_newer" | keyof typeof JOBS;
 
 /** Null for a move that has to wait, or whose next step is in a section of its own. */
 export function mainStepOf({ purpose, phase, health: { next_action: due, failed_over_at, failover, served } }: Migration): MainStep | null {
   if (due === "failover" || due === "switch" || due === "reverse" || due === "complete") return due;
-  if (due === "copy" || due === "verify" || due === "repair") return due;
+  if (due === "copy" || due === "verify" || due === "repair" || due === "discard_newer") return due;
   if (!failover || !served) return null;
   if (failed_over_at) return phase === "target_primary" ? "reverse" : "switch";
   return purpose === "standby" ? "failover" : null;
@@ -36,6 +36,8 @@ export function mainStepOf({ purpose, phase, health: { next_action: due, failed_
 function decisionOf({ health: { failover, failed_over_at } }: Migration, step: MainStep, gates: Gate[] | undefined): [string, Verdict] {
   if (step === "failover" && failover) return ["A failover now", failoverVerdict(failover)];
   if (step === "copy" || step === "verify" || step === "repair") return ["Next step", { severity: "busy", word: step, text: JOBS[step] }];
+  if (step === "discard_newer")
+    return ["Next step", { severity: "trouble", word: "find the cause first", text: "A client bypassed Penumbra, or the primary lost a write." }];
   if (step === "complete")
     return ["Last step", { severity: "busy", word: "complete", text: "It cannot be reversed. The dialog checks its gates first." }];
   const title = failed_over_at ? "The way back" : "Next step";
@@ -44,7 +46,7 @@ function decisionOf({ health: { failover, failed_over_at } }: Migration, step: M
 }
 
 /** Every command that the migration's state allows, by its step if it can be the main one. */
-function commandsOf(migration: Migration, main: MainStep | null): Record<string, ComponentChild> {
+function commandsOf(migration: Migration, main: MainStep | null, isShadowUp: boolean): Record<string, ComponentChild> {
   const { name, phase, next, purpose, job, copy, verify, health: { next_action: due, failover, served } } = migration;
   const shadow = shadowOf(phase);
   const previous = PHASES[PHASES.indexOf(phase) - 1];
@@ -58,6 +60,7 @@ function commandsOf(migration: Migration, main: MainStep | null): Record<string,
       dialog={<ChangeDialog name={name} command={command} />}>{text}</DialogButton>;
   const start = (text: string, step: MainStep, request: () => Promise<unknown>) =>
     <CommandButton isMain={main === step} command={() => request().then(() => `Started a ${step} of ${name}.`)}>{text}</CommandButton>;
+  const discard = () => api.verify(name, { repair: true, discard_newer: true }).then(() => `Started a repair of ${name}.`);
   const remove = async (): Promise<string> => {
     await api.remove(name);
     location.hash = links.overview();
@@ -71,12 +74,19 @@ function commandsOf(migration: Migration, main: MainStep | null): Record<string,
     verify: canStartJob && start(main === "verify" || verify.state === "none" ? "Verify" : "Verify again", "verify", () => api.verify(name)),
     repair: canStartJob && (main === "repair" || verify.state === "differences") && !needsChoice &&
       start("Verify and repair", "repair", () => api.verify(name, { repair: true })),
+    discard_newer: main === "discard_newer" && (
+      <DialogButton isMain dialog={
+        <ConfirmDialog title="Discard values that are newer on the shadow" name={name} command={discard}>
+          The repair replaces these values with the primary’s, and saves them in the undo log.
+        </ConfirmDialog>
+      }>Discard the newer values</DialogButton>
+    ),
     rollout: primaryOf(phase) === "source" && <DialogButton dialog={<RolloutDialog names={[name]} phase={phase} />}>Roll out</DialogButton>,
     force: forward && job === null && main !== "switch" && main !== "complete" && !staysShadowed &&
       change(purpose === "standby" && failover?.ready ? `Switch to ${next ?? ""}` : "Pass closed gates", forward),
     reverse: phase === "target_primary" ? change("Reverse", { verb: "reverse" })
       : shadow && previous && change(`Back to ${previous}`, { verb: "switch", to: previous }),
-    failover: shadow && (
+    failover: shadow && isShadowUp && (
       <DialogButton isMain={main === "failover" && (!served || due === "failover" || Boolean(failover?.ready))}
         dialog={<FailoverDialog names={[name]} to={shadow} />}>Fail over to the {shadow}</DialogButton>
     ),
@@ -91,9 +101,9 @@ function commandsOf(migration: Migration, main: MainStep | null): Record<string,
 }
 
 /** `gates` are those of the main step, if they are known. */
-export function MigrationButtons({ migration, gates }: { migration: Migration; gates: Gate[] | undefined }) {
+export function MigrationButtons({ migration, isShadowUp, gates }: { migration: Migration; isShadowUp: boolean; gates: Gate[] | undefined }) {
   const main = mainStepOf(migration);
-  const commands = commandsOf(migration, main);
+  const commands = commandsOf(migration, main, isShadowUp);
   const others = Object.entries(commands).filter(([step, button]) => step !== main && button);
   const decision = main && decisionOf(migration, main, gates);
   return <>

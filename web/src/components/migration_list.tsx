@@ -65,7 +65,7 @@ function tenantsOf({ name, tenants: [first], tenants_total = 0 }: Migration): st
 
 function Row({ migration, isSelected, onToggle }: { migration: Migration; isSelected: boolean; onToggle: () => void }) {
   const { name, phase, owed, set_aside, health } = migration;
-  const alarming = (value: number) => <td class={value > 0 ? "wide number error" : "wide number"}>{countOrNone(value)}</td>;
+  const alarming = (value: number) => <td class={value > 0 ? "wide number warning" : "wide number"}>{countOrNone(value)}</td>;
   return (
     <tr data-severity={health.severity} class={isSelected ? "selected" : undefined}>
       {useSession().isOperator && <td><input type="checkbox" aria-label={`Select ${name}`} checked={isSelected} onChange={onToggle} /></td>}
@@ -165,7 +165,7 @@ export function MigrationList(props: ListProps) {
         </span></h2>
         {isFiltered && <a href={links.overview()}>Clear the filter</a>}
         <Filters {...props} />
-        {isOperator && <DialogButton dialog={<ScopeDialog />}>New migration</DialogButton>}
+        {isOperator && <DialogButton isMain={all === 0} dialog={<ScopeDialog />}>New migration</DialogButton>}
       </div>
       <Pager {...props} />
       {all === 0 ? <NoMigrations /> : overview.total === 0 ? <p class="empty">No migration matches.</p> : <Rows {...props} />}

@@ -7,14 +7,15 @@ import { FailoverDialog } from "../dialogs/failover.js";
 import { RolloutDialog } from "../dialogs/rollout.js";
 import { asError } from "../lib/hooks.js";
 import { otherOf } from "../lib/phases.js";
-import { count, plural } from "../lib/text.js";
+import { links } from "../lib/route.js";
+import { count, plural, shorten } from "../lib/text.js";
 import { failoverVerdict, type Verdict, wayBackVerdict } from "../lib/verdicts.js";
 import { useSession } from "../session.js";
 import { DialogButton } from "./basics.js";
 import { Decision, Readiness } from "./decision.js";
 
 /** Null for moves in their ordinary course, which have no panel. */
-export function situationOf({ status }: Overview, shadow: Shadow): "outage" | "failed_over" | "standby" | null {
+function situationOf({ status }: Overview, shadow: Shadow): "outage" | "failed_over" | "standby" | null {
   if (status.clusters[otherOf(shadow.failover.to)].state !== "up") return "outage";
   if (shadow.failed_over > 0) return "failed_over";
   return shadow.standbys > 0 ? "standby" : null;
@@ -40,18 +41,37 @@ function WayBackButton({ to }: { to: Side }) {
   );
 }
 
+/** The main button of a standby that is not ready leads to its remedy, and not to a failover. */
+function FailoverDecision({ overview, shadow }: { overview: Overview; shadow: Shadow }) {
+  const { failover, failover: { to, ready }, migration } = shadow;
+  const situation = situationOf(overview, shadow);
+  return (
+    <Decision title="A failover now" verdict={withShare(failoverVerdict(failover), shadow)}>
+      {overview.status.clusters[to].state === "up" && <>
+        {situation === "standby" && !ready &&
+          <button type="button" class="main" onClick={() => location.assign(links.migration(migration))}>See what {shorten(migration)} needs</button>}
+        <DialogButton isMain={situation === "outage" || (situation === "standby" && ready)} dialog={<FailoverDialog to={to} />}>
+          Fail over all to the {to}
+        </DialogButton>
+      </>}
+    </Decision>
+  );
+}
+
+/** For the shadows that have no panel. A failover is no step of a move. */
+export function FoldedFailovers({ overview }: { overview: Overview }) {
+  const shadows = (overview.status.serving?.shadows ?? []).filter((one) => situationOf(overview, one) === null);
+  if (!useSession().isOperator || shadows.length === 0) return null;
+  return <details><summary>Other commands</summary>{shadows.map((one) => <FailoverDecision overview={overview} shadow={one} />)}</details>;
+}
+
 export function ShadowPanel({ overview, shadow }: { overview: Overview; shadow: Shadow }) {
   const { failover } = shadow;
   const { to } = failover;
   const situation = situationOf(overview, shadow);
   if (situation === "failed_over")
     return <Decision title="The way back" verdict={withShare(wayBackVerdict(failover), shadow)}><WayBackButton to={to} /></Decision>;
-  const decision = (
-    <Decision title="A failover now" verdict={withShare(failoverVerdict(failover), shadow)}>
-      {overview.status.clusters[to].state === "up" &&
-        <DialogButton isMain={situation === "outage" || failover.ready} dialog={<FailoverDialog to={to} />}>Fail over all to the {to}</DialogButton>}
-    </Decision>
-  );
+  const decision = <FailoverDecision overview={overview} shadow={shadow} />;
   if (situation !== "standby") return situation && decision;
   const automatic = overview.status.serving?.automatic_failover;
   return (

@@ -14,7 +14,7 @@ import { ShadowReads } from "../components/reads.js";
 import { RejectedSection } from "../components/rejected.js";
 import { RolloutCard } from "../components/rollout_card.js";
 import { POLL_MS, useLoad } from "../lib/hooks.js";
-import { PHASES, primaryOf } from "../lib/phases.js";
+import { otherOf, PHASES, primaryOf } from "../lib/phases.js";
 import { listed } from "../lib/text.js";
 import { stateOf } from "../lib/wording.js";
 import { useSession } from "../session.js";
@@ -84,6 +84,7 @@ function Details({ overview, migration }: { overview: Overview; migration: Migra
   const [audit, rejected, atRisk] = lists.data ?? [];
   const rollout = rolloutOf(overview, migration);
   const error = lists.error ?? lastJob.error ?? ahead.error;
+  const isShadowUp = overview.status.clusters[otherOf(primaryOf(migration.phase))].state === "up";
   const isIncident = !health.served || health.failed_over_at !== null;
   const charts = <Charts titles={["Errors per second", "Pending writes", "Rows copied or verified per second"]} />;
   return <>
@@ -93,7 +94,7 @@ function Details({ overview, migration }: { overview: Overview; migration: Migra
       <Readiness outlook={health.failover}
         note={health.served ? `the automatic failover is ${health.armed ? "armed" : `not armed: ${health.why_not_armed ?? ""}`}` : null} />
     )}
-    <MigrationButtons migration={migration} gates={gates} />
+    <MigrationButtons migration={migration} isShadowUp={isShadowUp} gates={gates} />
     {error && <ErrorBox error={error} />}
     <HealthCard migration={migration} />
     <AtRiskSection migration={migration} entries={atRisk?.at_risk ?? []} />

@@ -1,7 +1,7 @@
 // The first page: problems, both clusters, rollouts, traffic, and the migrations.
 
 import type { Overview } from "../api/types.js";
-import { Buttons, DialogButton, Dot } from "../components/basics.js";
+import { Dot } from "../components/basics.js";
 import { ClusterCard, PendingCard, PhasesCard } from "../components/cards.js";
 import { Charts } from "../components/charts.js";
 import { ErrorsByMigration } from "../components/errors.js";
@@ -9,21 +9,9 @@ import { FleetSection } from "../components/fleet.js";
 import { STALE } from "../components/header.js";
 import { type ListProps, MigrationList } from "../components/migration_list.js";
 import { RolloutCard } from "../components/rollout_card.js";
-import { ShadowPanel, situationOf } from "../components/shadows.js";
-import { FailoverDialog } from "../dialogs/failover.js";
+import { FoldedFailovers, ShadowPanel } from "../components/shadows.js";
 import { countOf, currentRollouts, type Finding, hasJustFailedOver, headlineOf, problemsOf } from "../lib/findings.js";
 import { primaryOf, shadowOf, SIDES } from "../lib/phases.js";
-
-/** For the shadows that have no panel. */
-function FailoverButtons({ overview }: { overview: Overview }) {
-  const { clusters, serving } = overview.status;
-  const sides = (serving?.shadows ?? []).filter((one) => situationOf(overview, one) === null).map(({ failover }) => failover.to);
-  return (
-    <Buttons>{sides.map((side) =>
-      clusters[side].state === "up" && <DialogButton dialog={<FailoverDialog to={side} />}>Fail over all to the {side}</DialogButton>)}
-    </Buttons>
-  );
-}
 
 function Headline({ overview, isLive }: { overview: Overview; isLive: boolean }) {
   const first: Finding = isLive ? headlineOf(overview) : { severity: "down", text: STALE };
@@ -32,14 +20,11 @@ function Headline({ overview, isLive }: { overview: Overview; isLive: boolean })
   const isAllMoved = countOf(overview) > 0 && countOf(overview, ({ phase }) => phase !== "target_only") === 0;
   const line = ({ severity, text, link }: Finding) => <><Dot severity={severity} />{link ? <a href={link}>{text}</a> : text}</>;
   return (
-    <div class="bar headline">
-      <div>
-        <h1 data-severity={first.severity}>{line(first)}</h1>
-        {isLive && serving && serving.summary !== first.text && <p class="figure">{serving.summary}</p>}
-        {isAllMoved && clusters.source.state !== "retired" && <p>Every migration is complete. Next: <code>penumbra finish</code></p>}
-        {others.length > 0 && <ul class="findings">{others.map((one) => <li>{line(one)}</li>)}</ul>}
-      </div>
-      <FailoverButtons overview={overview} />
+    <div class="headline">
+      <h1 data-severity={first.severity}>{line(first)}</h1>
+      {isLive && serving && serving.summary !== first.text && <p class="figure">{serving.summary}</p>}
+      {isAllMoved && clusters.source.state !== "retired" && <p>Every migration is complete. Next: <code>penumbra finish</code></p>}
+      {others.length > 0 && <ul class="findings">{others.map((one) => <li>{line(one)}</li>)}</ul>}
     </div>
   );
 }
@@ -55,6 +40,7 @@ export function OverviewPage({ isLive, ...list }: ListProps & { isLive: boolean 
   return <>
     <Headline overview={overview} isLive={isLive} />
     {isLive && status.serving?.shadows?.map((one) => <ShadowPanel key={one.failover.to} overview={overview} shadow={one} />)}
+    {isLive && <FoldedFailovers overview={overview} />}
     <div class="cards">
       {SIDES.map((side) => <ClusterCard side={side} cluster={status.clusters[side]} />)}
       <PendingCard status={status} />
