@@ -29,7 +29,7 @@ def test_tokens_masks_and_the_audit_log(penumbra, both, keyspace, tmp_path, monk
     process = penumbra(*FLAGS, "--admin-tokens", str(tokens))
     become("carol")
     move(process, keyspace, "acme", "shadow_sync")
-    assert ["carol", "acme", "switch"] in [line.split()[1:4] for line in process.cli("audit", "acme").splitlines()]
+    assert ["carol", "acme", "switch"] in [line.split()[3:6] for line in process.cli("audit", "acme").splitlines()]
     both[1].execute("INSERT INTO t (tenant, id, v) VALUES ('acme', 'private-key', 'private-value')")
     assert "private" in str(failure(process, "verify", "acme"))
     become("grafana")

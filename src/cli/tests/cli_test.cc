@@ -126,11 +126,11 @@ TEST(Cli, JournalStatusShowsPendingWritesAndHowFastTheyAreReplayed) {
 TEST(Cli, SetAsideIsListedAndExported) {
     FakeServer server(always(kSetAside));
     EXPECT_EQ(run_at(server, {"rejected", "list"}).out,
-              "ENTRY  MIGRATION  FOR     WRITTEN AT            WHAT       WHERE             REASON\n"
-              "   17  acme       target  2026-11-22T17:00:00Z  statement  shop.orders id=1  server: unconfigured table "
-              "orders\n");
+              "ENTRY  MIGRATION  FOR     WRITTEN AT               WHAT       WHERE             REASON\n"
+              "   17  acme       target  2026-11-22 17:00:00 UTC  statement  shop.orders id=1  server: unconfigured "
+              "table orders\n");
     EXPECT_EQ(run_at(server, {"set-aside", "export", "acme"}).out,
-              "-- entry 17, for the target, written at 2026-11-22T17:00:00Z: server: unconfigured table orders\n"
+              "-- entry 17, for the target, written at 2026-11-22 17:00:00 UTC: server: unconfigured table orders\n"
               "INSERT INTO shop.orders (id) VALUES (1) USING TIMESTAMP 5;\n");
     EXPECT_THAT(lines_of(server), ElementsAre("GET /v1/set-aside", "GET /v1/migrations/acme/set-aside"));
     FakeServer nothing(always(R"({"total": 0, "set_aside": []})"));
@@ -171,16 +171,16 @@ TEST(Cli, MigrationShowEndsWithWhatToTypeNext) {
               "phase           shadow_async, epoch 7\n"
               "tenants         5f0c2a52-6c0e-4a1c-9d41-0c6f1d2b7a10\n"
               "tables          *.*\n"
-              "created         2026-11-22T17:00:00Z\n"
-              "shadowed since  2026-11-22T17:01:00Z\n"
-              "copy            done, 1,200 rows at 2026-11-22T17:02:00Z\n"
+              "created         2026-11-22 17:00:00 UTC\n"
+              "shadowed since  2026-11-22 17:01:00 UTC\n"
+              "copy            done, 1,200 rows at 2026-11-22 17:02:00 UTC\n"
               "verify          not yet\n"
               "pending         nothing\n"
               "sync            in step\n"
               "RPO             0 s\n"
               "at risk         0 writes\n"
               "client errors   0 in the last minute\n"
-              "last switch     source_only → shadow_async, requests waited 1.9 ms (3 held) at 2026-11-22T17:01:00Z\n"
+              "last switch     source_only → shadow_async, requests waited 1.9 ms (3 held) at 2026-11-22 17:01:00 UTC\n"
               "next            penumbra switch acme --to shadow_sync\n");
 }
 
@@ -234,8 +234,8 @@ TEST(Cli, SchemaReportShowsWhatWasSentAndWhy) {
     const auto ran = run_at(server, {"schema", "report"});
     EXPECT_EQ(ran.exit, Exit::done);
     EXPECT_EQ(ran.out,
-              "2026-11-22T17:01:00Z  same on the target\n  CREATE TABLE a.b (k int PRIMARY KEY)\n"
-              "2026-11-22T17:02:00Z  translated on the target\n  ALTER TABLE a.b WITH x = 1 AND y = 2\n"
+              "2026-11-22 17:01:00 UTC  same on the target\n  CREATE TABLE a.b (k int PRIMARY KEY)\n"
+              "2026-11-22 17:02:00 UTC  translated on the target\n  ALTER TABLE a.b WITH x = 1 AND y = 2\n"
               "    sent: ALTER TABLE a.b WITH y = 2\n    x = 1 left out: unknown there\n"
               "3 changes before these\n");
     EXPECT_THAT(lines_of(server), ElementsAre("GET /v1/schema/changes"));
@@ -357,11 +357,11 @@ TEST(Cli, ASwitchTellsHowLongRequestsWaitedAndItsGates) {
     auto around = quick();
     EXPECT_EQ(run_at(server, {"switch", "acme", "--to", "target_primary"}).out,
               "acme: shadow_sync → target_primary, epoch 8; requests waited 1.9 ms (3 held)\n"
-              "  ✓  copied  1200 rows copied at 2026-11-22T17:02:00Z\n");
+              "  ✓  copied  1200 rows copied at 2026-11-22 17:02:00 UTC\n");
     around.terminal.utf8 = false;
     EXPECT_EQ(run_at(server, {"switch", "acme", "--to", "target_primary"}, around).out,
               "acme: shadow_sync -> target_primary, epoch 8; requests waited 1.9 ms (3 held)\n"
-              "  ok    copied  1200 rows copied at 2026-11-22T17:02:00Z\n");
+              "  ok    copied  1200 rows copied at 2026-11-22 17:02:00 UTC\n");
 }
 
 TEST(Cli, ARefusedSwitchShowsItsGates) {

@@ -1,5 +1,6 @@
 #include "cli/text/json_view.h"
 
+#include <algorithm>
 #include <cmath>
 
 #include <fmt/format.h>
@@ -40,13 +41,26 @@ std::string printable(std::string_view text) {
     return out;
 }
 
+/// Writes the server's times as "2026-11-22 17:00:00 UTC": a member such as `created_at` or `since`, and a time within
+/// a sentence. A tenant and a quoted value are the application's data, and stay as they are.
+static std::string with_readable_times(std::string words, std::string_view member) {
+    constexpr std::string_view kShape = "0000-00-00T00:00:00Z";
+    const auto fits = [](char one, char shape) { return shape == '0' ? one >= '0' && one <= '9' : one == shape; };
+    for (std::size_t at = 0; at + kShape.size() <= words.size(); ++at) {
+        if (!std::ranges::equal(std::string_view(words).substr(at, kShape.size()), kShape, fits)) continue;
+        const bool is_quoted = words.find('\'') < at && words.find('\'', at) != std::string::npos;
+        if (at == 0 ? member.ends_with("at") || member.ends_with("since") : words[at - 1] == ' ' && !is_quoted)
+            words.replace(at, kShape.size(), fmt::format("{} {} UTC", words.substr(at, 10), words.substr(at + 11, 8)));
+    }
+    return words;
+}
+
 std::string text(const json::value& in, std::string_view at) {
     const auto* value = find(in, at);
     if (!value) return "-";
     switch (value->kind()) {
         case json::kind::string:
-            return value->get_string().empty() ? "-"
-                                               : printable({value->get_string().data(), value->get_string().size()});
+            return value->get_string().empty() ? "-" : with_readable_times(printable(value->get_string()), at);
         case json::kind::int64:
             return fmt::format("{}", value->get_int64());
         case json::kind::uint64:

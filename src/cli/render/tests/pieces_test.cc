@@ -65,6 +65,16 @@ TEST(JsonView, WhatIsMissingIsADashOrZero) {
     EXPECT_TRUE(list(value, "a/b").empty());
 }
 
+TEST(JsonView, TheServersTimesAreReadableAndTheApplicationsStay) {
+    const auto value = boost::json::parse(R"({"since": "2027-01-02T17:09:30Z", "tenant": "2027-01-02T17:09:30Z",
+        "detail": "a until 2027-01-02T17:09:30Z, b until 2027-01-03T01:02:03Z",
+        "key": "id='at 2027-01-02T17:09:30Z'"})");
+    EXPECT_EQ(text(value, "since"), "2027-01-02 17:09:30 UTC");
+    EXPECT_EQ(text(value, "detail"), "a until 2027-01-02 17:09:30 UTC, b until 2027-01-03 01:02:03 UTC");
+    EXPECT_EQ(text(value, "tenant"), "2027-01-02T17:09:30Z");
+    EXPECT_EQ(text(value, "key"), "id='at 2027-01-02T17:09:30Z'");
+}
+
 TEST(JsonView, ControlCharactersAreWrittenOut) {
     EXPECT_EQ(printable("a\x1b[2J\n\x7f\xc2\x9bz é"), "a\\x1b[2J\\x0a\\x7f\\x9bz é");
 }
