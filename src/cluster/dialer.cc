@@ -129,6 +129,11 @@ Task<Result<std::unique_ptr<Connection>>> Dialer::connect_to_any(TopologyPtr kno
     }
     auto connected = co_await connect_to_one_of(asked, nullptr);
     if (!found && asked.empty()) connected = fail(found.error());
+    // A node that stops hangs up in the same way, so a cluster that has answered in clear gets no such advice.
+    if (!connected && !known && connected.error().what.find("did not respond with CQL") != std::string::npos) {
+        connected.error().what +=
+            ". If this port requires TLS, enable TLS for this cluster (--source-tls.enabled, --target-tls.enabled)";
+    }
     const auto& remembered = options_.remembered_nodes;
     const bool was_refused = found && !connected && is_lasting(connected.error());
     if (connected || was_refused || !remembered || known) co_return connected;

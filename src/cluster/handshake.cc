@@ -21,11 +21,10 @@ Status refused_by(const cql::FrameView& frame) {
 }
 
 /// OPTIONS in clear met no answer in CQL: what a port that wants TLS does. Some say so by an alert, most hang up.
+/// Dialer::connect_to_any() looks for these words.
 Error unanswered(const Error& why, const ConnectionOptions& options, const Endpoint& peer) {
     if (options.tls || (why.code != Errc::closed && why.code != Errc::malformed)) return why;
-    return {why.code, fmt::format("{} did not respond with CQL ({}). If this port requires TLS, enable TLS for this "
-                                  "cluster (--source-tls.enabled, --target-tls.enabled)",
-                                  to_string(peer), why.what)};
+    return {why.code, fmt::format("{} did not respond with CQL ({})", to_string(peer), why.what)};
 }
 
 /// `options` is the caller's until the answer.

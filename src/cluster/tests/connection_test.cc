@@ -5,6 +5,7 @@
 
 #include <gtest/gtest.h>
 
+#include "cluster/dialer.h"
 #include "cluster/tests/support/loop.h"
 #include "cluster/tests/support/lying_server.h"
 #include "cluster/tests/support/probe.h"
@@ -494,18 +495,27 @@ class Refuser final : Stream::Handler {
 TEST_F(ConnectionTest, APortThatWantsTlsIsToldByWhatItDoes) {
     const Bytes silence;
     const Bytes alert{0x15, 0x03, 0x03, 0x00, 0x02, 0x02, 0x0a};
-    for (const auto& answer : {silence, alert}) {
+    const auto failure = [&](const Bytes& answer, const TopologyPtr& known) {
         auto refuser = loop.on([&] { return std::make_unique<Refuser>(answer); });
-        const auto opened = loop.run<Result<std::unique_ptr<Connection>>>(
-            [&] { return Connection::open(refuser->at, {}, nullptr, Deadline::in(Clock::system(), 5s)); });
-        ASSERT_FALSE(opened);
-        EXPECT_TRUE(opened.error().what.starts_with(to_string(refuser->at) + " did not respond with CQL ("));
-        EXPECT_TRUE(
-            opened.error().what.ends_with("). If this port requires TLS, enable TLS for this cluster "
-                                          "(--source-tls.enabled, --target-tls.enabled)"))
-            << opened.error().what;
+        ClusterOptions options;
+        options.contact_points.push_back({refuser->at.host(), refuser->at.port()});
+        Resolver resolver;
+        Gate racing;
+        StopSignal stop;
+        Dialer dialer(options, resolver, racing, stop);
+        const auto opened = loop.run<Result<std::unique_ptr<Connection>>>([&] { return dialer.connect_to_any(known); });
+        loop.until([&] { return racing.holders() == 0; });
+        auto what = opened ? "" : opened.error().what;
+        EXPECT_TRUE(what.starts_with(to_string(refuser->at) + " did not respond with CQL (")) << what;
         loop.on([&] { refuser.reset(); });
+        return what;
+    };
+    for (const auto& answer : {silence, alert}) {
+        EXPECT_TRUE(failure(answer, nullptr)
+                        .ends_with("). If this port requires TLS, enable TLS for this cluster "
+                                   "(--source-tls.enabled, --target-tls.enabled)"));
     }
+    EXPECT_EQ(failure(silence, std::make_shared<Topology>()).find("TLS"), std::string::npos) << "it has worked";
 }
 
 TEST_F(ConnectionTest, ItsKeyspaceIsUsedOrRefused) {
