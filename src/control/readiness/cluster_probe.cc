@@ -77,7 +77,9 @@ class LiveProbe final : public ClusterProbe {
     }
 
     Task<Result<RoleCatalog>> access(std::vector<cluster::LoginPtr> users, Deadline by) override {
-        if (!cluster_.is_connected()) co_return fail(cluster_.why_down());
+        if (cluster_.is_down()) co_return fail(cluster_.why_down());
+        // After an outage, the nodes answer before the control connection is back.
+        if (!cluster_.is_connected()) co_return fail(Errc::unavailable, "Penumbra was still connecting to it");
         if (!cluster_.authenticator()) {
             RoleCatalog open;
             open.checks_passwords = open.checks_permissions = false;

@@ -7,6 +7,7 @@
 
 #include "base/capacities.h"
 #include "base/tests/excess.h"
+#include "cluster/cluster.h"
 #include "cluster/tests/support/loop.h"
 #include "cluster/tests/support/lying_server.h"
 #include "control/readiness/own_roles.h"
@@ -720,6 +721,21 @@ TEST(OwnRoles, ARefusedPasswordHasNoRolesAndAnyOtherErrorIsNoAnswer) {
     loop.on([&] { node.reset(); });
     loop.turn();
     loop.on([&] { cluster.reset(); });
+}
+
+TEST(ClusterProbe, AMissingControlConnectionIsNoOutage) {
+    cluster::testing::Loop loop;
+    const auto by = Deadline::in(Clock::system(), Seconds(60));
+    auto unconnected = loop.on([&] {
+        return std::make_unique<cluster::Cluster>(cluster::ClusterOptions(), loop.shard(), std::vector{&loop.shard()});
+    });
+    EXPECT_FALSE(loop.run<Status>([&] { return unconnected->start(by); })) << "it has no contact point";
+    auto probe = loop.on([&] { return probe_of(*unconnected); });
+    const auto read = loop.run<Result<RoleCatalog>>([&] { return probe->access({}, by); });
+    EXPECT_EQ(read ? "" : read.error().what, "Penumbra was still connecting to it");
+    loop.on([&] { probe.reset(); });
+    loop.run_void([&] { return unconnected->stop(); });
+    loop.on([&] { unconnected.reset(); });
 }
 
 }  // namespace
