@@ -45,6 +45,17 @@ test("a standby says whether it is ready, why not, and since when", () => {
   assert.deepEqual(textsOf(unready, "button.main"), ["See what acme needs"]);
 });
 
+test("each closed gate of a standby has its own line", () => {
+  const obstacles = [{ gate: "schemas_agree", detail: "a column is missing" }, { gate: "users_ready", detail: "billing cannot log in" }];
+  const lines = obstacles.map(({ gate, detail }) => `${gate}: ${detail}`);
+  const failover = outlook({ verdict: "unknown", detail: `the target is not ready: ${lines.join(". ")}`, ready: false });
+  const standby = migration({ phase: "shadow_sync", purpose: "standby", health: health({ next_action: null, failover, obstacles }) });
+  for (const element of [panel({ standbys: 1, failover, obstacles }), rendered(MigrationButtons, { migration: standby, isShadowUp: true })]) {
+    assert.match(textsOf(element, ".decision p")[0], /The target is not ready:$/);
+    assert.deepEqual(textsOf(element, ".decision li"), lines);
+  }
+});
+
 test("the failover of a move is folded, and has its verdict", () => {
   const shadows = [{ failover: outlook({ verdict: "not_copied", ready: false }), migrations: 1, not_ready: 1, standbys: 0, failed_over: 0 }];
   const folded = rendered(FoldedFailovers, { overview: overview([], { status: status({ serving: { shadows } }) }) });

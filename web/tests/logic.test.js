@@ -35,6 +35,11 @@ test("failed requests are a problem, also outside migrations and during a rollou
   assert.equal(headline([rated("trouble")], errors(3, 1)), "Clients of 1 migration got errors in the last minute");
 });
 
+test("errors are red only while they go on", () => {
+  const severity = (ongoing) => headlineOf(overview([], { errors: { total: 161, migrations: 1, ongoing, worst: [] } })).severity;
+  assert.deepEqual([true, false].map(severity), ["down", "trouble"]);
+});
+
 test("a stopped rollout is a problem until the next one starts", () => {
   const stopped = rollout({ state: "stopped" });
   assert.equal(headline([], { rollouts: [stopped] }), "Rollout 4 has stopped");
@@ -46,10 +51,10 @@ test("after a failover the headline says who serves, and nothing is red", () => 
     exposure: "1 migration on one cluster only", failed_over_at: "2026-11-22T21:18:00Z" };
   const after = overview([rated("trouble")], { errors: { total: 9, migrations: 1, worst: [] },
     status: { ...away("source"), rest_served: false, rest_migration: "acme", serving } });
-  const at = (seconds) => Date.parse(serving.failed_over_at) + 1000 * seconds;
-  assert.deepEqual(headlineOf(after, at(5)), { severity: "ok", text: serving.summary });
-  assert.deepEqual(problemsOf(after, at(5)).map(({ severity }) => severity), ["trouble", "trouble", "trouble"]);
-  assert.equal(headlineOf(after, at(300)).severity, "down", "errors that go on are not explained by the failover");
+  assert.deepEqual(headlineOf(after), { severity: "ok", text: serving.summary });
+  assert.deepEqual(problemsOf(after).map(({ severity }) => severity), ["trouble", "trouble", "trouble"]);
+  after.errors.ongoing = true;
+  assert.equal(headlineOf(after).severity, "down", "errors that go on are not explained by the failover");
 });
 
 test("a retired cluster raises no alarm", () => {

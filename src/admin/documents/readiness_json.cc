@@ -70,7 +70,9 @@ boost::json::array shadows_json(const std::vector<RatedMigration>& all) {
         if (!worst) continue;
         auto outlook = *worst->health.failover;
         outlook.since = unready > 0 ? first_unready : last_ready;
+        const auto& takeover = worst->health.takeover;
         out.push_back(boost::json::object{{"failover", to_json(outlook, to)},
+                                          {"obstacles", takeover ? to_json(takeover->obstacles) : boost::json::array()},
                                           {"migration", worst->migration->name},
                                           {"migrations", migrations},
                                           {"not_ready", unready},

@@ -1,4 +1,5 @@
 // GET /v1/overview and /v1/history: what the dashboard shows.
+#include <algorithm>
 #include <unordered_set>
 
 #include <boost/json.hpp>
@@ -8,6 +9,7 @@
 #include "admin/documents/readiness_json.h"
 #include "admin/handlers/api.h"
 #include "admin/handlers/rollouts.h"
+#include "http/problem.h"
 
 namespace penumbra::admin {
 
@@ -17,6 +19,18 @@ void keep_members_of(const control::Rollout& rollout, std::vector<const RatedMig
     std::unordered_set<std::string_view> members;
     for (const auto& wave : rollout.plan.waves) members.insert(wave.names.begin(), wave.names.end());
     std::erase_if(some, [&](const RatedMigration* one) { return !members.contains(one->migration->name); });
+}
+
+/// Whether the last two samples have errors. Those that end soon after an outage or a failover have its errors, and do
+/// not count.
+bool has_ongoing_errors(const control::History& history, control::WallMicros now) {
+    constexpr auto kRecent = Micros(2 * control::History::kStep).count();
+    auto since = now - kRecent;
+    for (const auto& mark : history.marks()) {
+        if (mark.kind != control::History::Mark::Kind::switch_) since = std::max(since, mark.at + kRecent);
+    }
+    return std::ranges::any_of(history.samples(),
+                               [since](const auto& one) { return one.at > since && one.errors > 0; });
 }
 
 }  // namespace
@@ -64,6 +78,7 @@ Task<Result<http::Response>> Api::overview(http::Query query, Role role) {
     out["errors"] = errors_json(all, recent_errors_.read(Shard::here().clock().now(), errors));
     out["total"] = found.size();
     const auto now = Shard::here().clock().wall_micros();
+    out["errors"].as_object()["ongoing"] = has_ongoing_errors(coordinator_.history(), now);
     auto& page = out["migrations"].emplace_array();
     for (auto at = asked.offset; at < found.size() && page.size() < asked.limit; ++at) {
         const auto& tenants = found[at]->migration->scope.tenants;

@@ -10,6 +10,7 @@
 #include "cli/text/json_view.h"
 #include "sim/os/network.h"
 #include "sim/scenarios/scenario.h"
+#include "sim/scenarios/users.h"
 
 namespace penumbra::sim::rounds {
 namespace {
@@ -56,6 +57,21 @@ TEST(Screens, TheHistoryHasAnIncidentThatNoPageHasWatched) {
         scenario.deployment().start_all();
         std::this_thread::sleep_for(Seconds(30));
         EXPECT_THAT(history_marks(scenario), testing::ElementsAre("failover target 1", "switch source 1"));
+    });
+}
+
+TEST(Screens, TheErrorsOfAnOutageEndWithIt) {
+    Scenario::play({}, [](Scenario& scenario) {
+        const auto is_ongoing = [&] { return cli::truth(scenario.get("/v1/overview"), "errors/ongoing"); };
+        scenario.begin("acme", routing::Phase::shadow_sync);
+        scenario.set_links(Side::source, network::cut);
+        std::this_thread::sleep_for(Seconds(30));
+        EXPECT_FALSE(is_ongoing());
+        EXPECT_NE(outcome_for(scenario.world(), "", scenario.partition("acme").select()), "ok");
+        Scenario::await("the error shows", Seconds(10), is_ongoing);
+        scenario.set_links(Side::source, network::open);
+        Scenario::await("the source is back", Seconds(30), [&] { return history_marks(scenario).size() == 2; });
+        EXPECT_FALSE(is_ongoing());
     });
 }
 

@@ -97,6 +97,8 @@ TEST(Standby, AColumnThatOnlyThePrimaryHasIsNamedWithItsRemedy) {
         const auto table = scenario.partition("acme").table().full_name();
         world.site(Side::source).execute("ALTER TABLE " + table + " ADD coupon text");
         EXPECT_THAT(status_soon(scenario), AllOf(HasSubstr("no column coupon"), HasSubstr("`penumbra schema copy`")));
+        const auto shadow = cli::list(scenario.get("/v1/status"), "serving/shadows").at(0);
+        EXPECT_EQ(cli::text(cli::list(shadow, "obstacles").at(0), "gate"), "schemas_agree");
         EXPECT_EQ(scenario.migration("acme").sync, "unknown");
         succeed(world, {"schema", "copy"});
         EXPECT_THAT(failover_verdict(scenario, "acme"), HasSubstr("safe: "));

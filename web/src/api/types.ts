@@ -16,6 +16,7 @@ export type History = Schemas["History"];
 export type Job = Schemas["Job"];
 export type Mark = History["marks"][number];
 export type Migration = Schemas["Migration"];
+export type Obstacles = Schemas["Obstacles"];
 export type Outlook = Schemas["FailoverOutlook"];
 export type Overview = Schemas["Overview"];
 export type Phase = Schemas["Phase"];

@@ -13,6 +13,7 @@ export function Decision({ title, verdict, children }: { title: string; verdict:
     <div class="decision" data-severity={verdict.severity} role="group" aria-label={title}>
       <Buttons>{children}</Buttons>
       <p><strong>{title}: <span class="verdict">{verdict.word}</span></strong><ServerText text={verdict.text} /></p>
+      {verdict.obstacles && <ul>{verdict.obstacles.map(({ gate, detail }) => <li><code>{gate}</code>: <ServerText text={detail} /></li>)}</ul>}
     </div>
   );
 }

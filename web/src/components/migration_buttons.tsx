@@ -33,15 +33,15 @@ export function mainStepOf({ purpose, phase, health: { next_action: due, failed_
   return purpose === "standby" ? "failover" : null;
 }
 
-function decisionOf({ health: { failover, failed_over_at } }: Migration, step: MainStep, gates: Gate[] | undefined): [string, Verdict] {
-  if (step === "failover" && failover) return ["A failover now", failoverVerdict(failover)];
+function decisionOf({ health: { failover, failed_over_at, obstacles } }: Migration, step: MainStep, gates: Gate[] | undefined): [string, Verdict] {
+  if (step === "failover" && failover) return ["A failover now", failoverVerdict(failover, obstacles)];
   if (step === "copy" || step === "verify" || step === "repair") return ["Next step", { severity: "busy", word: step, text: JOBS[step] }];
   if (step === "discard_newer")
     return ["Next step", { severity: "trouble", word: "find the cause first", text: "A client bypassed Penumbra, or the primary lost a write." }];
   if (step === "complete")
     return ["Last step", { severity: "busy", word: "complete", text: "It cannot be reversed. The dialog checks its gates first." }];
   const title = failed_over_at ? "The way back" : "Next step";
-  if (failed_over_at && failover && !(failover.ready && gates)) return [title, wayBackVerdict(failover)];
+  if (failed_over_at && failover && !(failover.ready && gates)) return [title, wayBackVerdict(failover, obstacles)];
   return [title, gates ? gatesVerdict(gates) : { severity: "busy", word: step, text: "The dialog checks its gates first." }];
 }
 

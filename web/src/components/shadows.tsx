@@ -46,7 +46,7 @@ function FailoverDecision({ overview, shadow }: { overview: Overview; shadow: Sh
   const { failover, failover: { to, ready }, migration } = shadow;
   const situation = situationOf(overview, shadow);
   return (
-    <Decision title="A failover now" verdict={withShare(failoverVerdict(failover), shadow)}>
+    <Decision title="A failover now" verdict={withShare(failoverVerdict(failover, shadow.obstacles), shadow)}>
       {overview.status.clusters[to].state === "up" && <>
         {situation === "standby" && !ready &&
           <button type="button" class="main" onClick={() => location.assign(links.migration(migration))}>See what {shorten(migration)} needs</button>}
@@ -70,7 +70,7 @@ export function ShadowPanel({ overview, shadow }: { overview: Overview; shadow: 
   const { to } = failover;
   const situation = situationOf(overview, shadow);
   if (situation === "failed_over")
-    return <Decision title="The way back" verdict={withShare(wayBackVerdict(failover), shadow)}><WayBackButton to={to} /></Decision>;
+    return <Decision title="The way back" verdict={withShare(wayBackVerdict(failover, shadow.obstacles), shadow)}><WayBackButton to={to} /></Decision>;
   const decision = <FailoverDecision overview={overview} shadow={shadow} />;
   if (situation !== "standby") return situation && decision;
   const automatic = overview.status.serving?.automatic_failover;

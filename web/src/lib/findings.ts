@@ -20,12 +20,12 @@ export function currentRollouts({ rollouts }: Overview): Rollout[] {
 }
 
 /** The server counts errors for about a minute. */
-export function hasJustFailedOver({ status: { serving } }: Overview, now = Date.now()): boolean {
-  return serving?.failed_over_at ? now - Date.parse(serving.failed_over_at) < 75_000 : false;
+export function hasJustFailedOver({ status: { serving } }: Overview): boolean {
+  return serving?.failed_over_at ? Date.now() - Date.parse(serving.failed_over_at) < 75_000 : false;
 }
 
 /** `down` is shown in red, and means that someone must act now. */
-export function problemsOf(overview: Overview, now = Date.now()): Finding[] {
+export function problemsOf(overview: Overview): Finding[] {
   const { status: { clusters, default_phase, rest_served, rest_migration, serving, fleet, journal }, errors } = overview;
   const found: Finding[] = [];
   const add = (severity: Severity, text: string, link?: string): void => {
@@ -40,8 +40,8 @@ export function problemsOf(overview: Overview, now = Date.now()): Finding[] {
     add("down", `${cause && `${cause}: `}${plural(down, "migration has", "migrations have")} no database`, links.overview({ severity: "down" }));
   else if (cause) add(isRestDown ? "down" : "trouble", cause);
   if (isRestDown) add("down", "Tenants and tables outside migrations have no database");
-  // An outage explains the errors, also for a minute after its failover.
-  const severity = down > 0 || hasJustFailedOver(overview, now) ? "trouble" : "down";
+  // An outage is the cause of its errors, and errors that have ended require no action.
+  const severity = errors.ongoing && down === 0 ? "down" : "trouble";
   if (errors.migrations > 0)
     add(severity, `Clients of ${plural(errors.migrations, "migration")} got errors in the last minute`, links.overview({ sort: "errors" }));
   else if (errors.total) add(severity, `Clients got ${plural(errors.total, "error")} in the last minute`);
@@ -71,8 +71,8 @@ export function problemsOf(overview: Overview, now = Date.now()): Finding[] {
   return found.sort((a, b) => Number(b.severity === "down") - Number(a.severity === "down"));
 }
 
-export function headlineOf(overview: Overview, now = Date.now()): Finding {
-  const worst = problemsOf(overview, now)[0];
+export function headlineOf(overview: Overview): Finding {
+  const worst = problemsOf(overview)[0];
   const { serving } = overview.status;
   if (serving?.failed_over_at && worst?.severity !== "down") return { severity: "ok", text: serving.summary };
   if (worst) return worst;
