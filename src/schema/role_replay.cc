@@ -75,8 +75,8 @@ Task<RoleOutcome> update_hash(cluster::Session* session, const RoleStatement* st
 }
 
 /// Why Penumbra's user must not run the change for its sender. A role of that name may belong to somebody else.
-Task<Result<std::string>> sender_refusal(cluster::Session* session, const StoredRoleChange* stored,
-                                         const RoleStatement* statement, Deadline by) {
+Task<Result<std::string>> namesake_refusal(cluster::Session* session, const StoredRoleChange* stored,
+                                           const RoleStatement* statement, Deadline by) {
     const auto& sender = stored->sender;
     if (!stored->fingerprint.empty() && !INJECT("schema.trust_sender_name")) {
         AWAIT_VALUE(const auto roles, cluster::read_stored_roles(session, by));
@@ -89,8 +89,16 @@ Task<Result<std::string>> sender_refusal(cluster::Session* session, const Stored
                 "Penumbra no longer has the login of the sender, and nothing shows that {} has the same password there",
                 sender);
     }
-    AWAIT_VALUE(const bool may, may_run(session, sender, statement, by));
-    co_return may ? std::string() : sender + " may not run it there";
+    co_return std::string();
+}
+
+/// A server gives the creator of a role all permissions on it, and the sender's later changes of the role require them.
+Task<Status> grant_to_creator(cluster::Session* session, std::string role, std::string sender, Deadline by) {
+    const auto grant =
+        fmt::format("GRANT ALL PERMISSIONS ON ROLE {} TO {}", cql::string_literal(role), cql::string_literal(sender));
+    const auto reply = co_await send_role_statement(session, grant, by);
+    if (!cluster::is_result(reply)) co_return fail(Errc::conflict, cluster::error_text(reply));
+    co_return ok();
 }
 
 }  // namespace
@@ -166,10 +174,21 @@ Task<RoleOutcome> RoleReplay::send(const OwedSchemaChange* change, const Parts* 
     const auto& hash = newer_hash.empty() ? statement.hash : newer_hash;
     if (statement.sets_options || (statement.sets_password && hash.empty()))
         co_return RoleOutcome{Kind::refused, "Penumbra stores no password or OPTIONS, and has no hash"};
+    const auto& sender = parts->stored.sender;
+    bool creates_for_sender = false;
     if (!change->sent && !INJECT("schema.lend_role_rights")) {
-        const auto why = co_await sender_refusal(session.get(), &parts->stored, &statement, deadline());
+        const auto why = co_await namesake_refusal(session.get(), &parts->stored, &statement, deadline());
         if (!why) co_return outcome_of(why.error());
         if (!why.value().empty()) co_return RoleOutcome{Kind::refused, why.value()};
+        const auto may = co_await may_run(session.get(), sender, &statement, deadline());
+        if (!may) co_return outcome_of(may.error());
+        if (may.value() == MayRun::no) co_return RoleOutcome{Kind::refused, sender + " may not run it there"};
+        if (may.value() == MayRun::by_grant && statement.verb == RoleStatement::Verb::create) {
+            // IF NOT EXISTS also succeeds for somebody else's role.
+            const auto roles = co_await cluster::read_stored_roles(session.get(), deadline());
+            if (!roles) co_return outcome_of(roles.error());
+            creates_for_sender = !roles.value().contains(statement.role) && !INJECT("schema.keep_creators_rights");
+        }
     }
     if (is_hash_missing) {
         const auto roles = co_await cluster::read_stored_roles(session.get(), deadline());
@@ -181,6 +200,12 @@ Task<RoleOutcome> RoleReplay::send(const OwedSchemaChange* change, const Parts* 
     }
     auto text = with_hash(parts->stored.text, hash);
     auto outcome = co_await send_hashed(change, session.get(), std::move(text));
+    if (!creates_for_sender || outcome.kind != Kind::applied) co_return outcome;
+    const auto granted = co_await grant_to_creator(session.get(), statement.role, sender, deadline());
+    if (!granted) {
+        log_.error("the creator of a role lacks its permissions on it; run `penumbra roles copy`",
+                   {kv("cluster", change->to), kv("role", statement.role), kv("error", granted.error().what)});
+    }
     co_return outcome;
 }
 

@@ -63,27 +63,28 @@ Task<Result<bool>> is_superuser(cluster::Session* session, std::string role, Dea
 
 }  // namespace
 
-Task<Result<bool>> may_run(cluster::Session* session, std::string user, const RoleStatement* statement, Deadline by) {
+Task<Result<MayRun>> may_run(cluster::Session* session, std::string user, const RoleStatement* statement, Deadline by) {
     AWAIT_VALUE(const auto rights, cluster::read_user_rights(session, user, by));
-    if (!rights) co_return false;
+    if (!rights) co_return MayRun::no;
     AWAIT_VALUE(const bool is_unrestricted, is_superuser(session, user, by));
-    if (is_unrestricted) co_return true;
+    if (is_unrestricted) co_return MayRun::always;
     const auto required = required_permissions(*statement);
-    if (!required) co_return false;
+    if (!required) co_return MayRun::no;
     if (statement->verb == RoleVerb::alter || statement->verb == RoleVerb::drop) {
-        if (statement->role == user) co_return statement->verb == RoleVerb::alter && !statement->sets_login;
+        if (statement->role == user)
+            co_return statement->verb == RoleVerb::alter && !statement->sets_login ? MayRun::by_grant : MayRun::no;
         AWAIT_VALUE(const bool changes_superuser, is_superuser(session, statement->role, by));
-        if (changes_superuser) co_return false;
+        if (changes_superuser) co_return MayRun::no;
     }
-    if (rights->unlimited) co_return true;
+    if (rights->unlimited) co_return MayRun::always;
     for (const auto& permission : *required) {
         // The server also lists what the user has through its roles and through the parents of the resource.
         auto text = fmt::format("LIST {} OF {}", permission, cql::string_literal(user));
         AWAIT_VALUE(const auto rows, list_rights(session, std::move(text), by));
         CO_TRY(const auto given, cluster::Rights::from(rows));
-        if (given.empty() || !given.restrictions().empty()) co_return false;
+        if (given.empty() || !given.restrictions().empty()) co_return MayRun::no;
     }
-    co_return true;
+    co_return MayRun::by_grant;
 }
 
 }  // namespace penumbra::schema

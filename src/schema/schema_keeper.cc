@@ -153,10 +153,15 @@ Task<bool> SchemaKeeper::pay_all(Side to) {
     std::vector<SchemaObject> refused;
     bool takes = true;
     roles_due_at_[static_cast<std::size_t>(to)] = Shard::here().now() + options_.longest_pause;
+    // Clients' changes wait for the turn, so a long backlog takes several. Each turn gets past the refused changes.
+    const auto turn_end = Deadline::in(Shard::here().clock(), context_.request_timeout / 4);
+    bool has_advanced = false;
     for (auto& change : owed.list(to)) {
         if (change.in_flight || stop_.requested()) continue;
+        if (takes && has_advanced && turn_end.passed(Shard::here().now()) && !INJECT("schema.keep_turn")) break;
         if (change.is_role_change()) {
             // A later schema change does not wait for it, because that one closes its table.
+            has_advanced |= change.state != State::refused;
             if (takes) takes = co_await roles_.apply(std::move(change));
             continue;
         }
@@ -174,6 +179,7 @@ Task<bool> SchemaKeeper::pay_all(Side to) {
             refused_under_[id] = schema(to);
         } else {
             paid.push_back(id);
+            has_advanced = true;
         }
     }
     if (paid.empty()) co_return takes;

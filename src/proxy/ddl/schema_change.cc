@@ -67,11 +67,6 @@ bool is_schema_change(const Result<Bytes>& reply) {
     return kind && kind.value() == cql::ResultKind::schema_change;
 }
 
-bool creates_table(const cql::Statement& statement) {
-    return statement.schema && statement.schema->verb == cql::SchemaStatement::Verb::create &&
-           statement.schema->object == cql::SchemaStatement::Object::table;
-}
-
 /// One client's schema change on its way. Lives in the coroutine that serves it.
 struct Work {
     ShardServices* shard;
@@ -88,8 +83,8 @@ struct Work {
     schema::SchemaObject subject = {};
     /// Why it is not known whether the target may get the change. SchemaKeeper asks again.
     std::string why_deferred = {};
-    /// The primary has created a table, and has given the client's user all permissions on it.
-    bool has_created_table = false;
+    /// What the primary has created, if anything.
+    std::optional<cql::SchemaStatement::Object> created = {};
 
     /// By the newest router.
     void choose_primary() {
@@ -269,12 +264,12 @@ void Work::report(schema::SchemaChangeRecord record, std::uint64_t id) const {
     context().schema_changes->add(std::move(record));
 }
 
-/// A server gives the creator of a table all permissions on it. So the client's user creates it on both clusters, if it
-/// may.
+/// A server gives the creator of a keyspace or table all permissions on it. So the client's user creates it on both
+/// clusters, if it may.
 Task<schema::MadeThere> Work::repeat_for_client(const Work* work, sync::Acceptance accepted, std::string text) {
     const auto timeout = work->shard->options().schema_timeout;
     cluster::LoginPtr creator;
-    if (work->has_created_table)
+    if (work->created == cql::SchemaStatement::Object::keyspace || work->created == cql::SchemaStatement::Object::table)
         creator = co_await permitted_login(work->shard, work->client, work->there(), &*work->statement, work->subject);
     if (creator) {
         const auto session = work->cluster(work->there()).session(creator);
@@ -326,7 +321,7 @@ Task<std::optional<Bytes>> Work::follow(const Work* work, sync::Acceptance accep
     const auto made = co_await make(work, accepted, change);
     // The change stays in flight until then, so that nothing takes the new schemas for a change by another hand.
     co_await see_schemas(work);
-    if (work->has_created_table && made.is_made()) co_await resync_successor(work);
+    if (work->created == cql::SchemaStatement::Object::table && made.is_made()) co_await resync_successor(work);
     if (made.not_taken || (!made.is_made() && cql::ddl::is_kept(*work->statement) && !work->alters_missing_table())) {
         change.state = made.not_taken ? State::owed : State::refused;
         change.error = made.record.error;
@@ -464,7 +459,9 @@ Task<void> change_schema(ShardServices* shard, ClientPtr client, std::int16_t st
     if (const auto accepted = sync::Acceptance::of(*reply)) {
         // A DROP with IF EXISTS also succeeds without a change. One that was asked in passing is older than `change`.
         if (is_schema_change(*reply) && !in_passing) co_await announcement.confirm();
-        work.has_created_table = creates_table(*work.statement) && is_schema_change(*reply);
+        const auto& ddl = work.statement->schema;
+        if (ddl && ddl->verb == cql::SchemaStatement::Verb::create && is_schema_change(*reply))
+            work.created = ddl->object;
         if (work.wanted_there && !is_stored) change = co_await owed.begin(std::move(change));
         // What was asked in passing may have been undone before its turn came.
         if (in_passing) co_await Work::see_schemas(&work);

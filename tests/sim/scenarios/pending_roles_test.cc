@@ -136,6 +136,40 @@ TEST(PendingRoles, ASenderGetsNoRightFromAnOutage) {
     }
 }
 
+TEST(PendingRoles, ACreatorKeepsItsRoleAcrossARestart) {
+    Scenario::play({"logins"}, [](Scenario& scenario) {
+        auto& target = scenario.world().site(Side::target);
+        scenario.world().site(Side::source).execute("GRANT CREATE ON ALL ROLES TO app");
+        begin_without(scenario, Side::target);
+        target.execute("CREATE ROLE theirs WITH LOGIN = true AND PASSWORD = 'first'");
+        send_as(scenario, kWriter,
+                {"CREATE ROLE billing WITH LOGIN = true AND PASSWORD = 'first'",
+                 "ALTER ROLE billing WITH PASSWORD = 'second'", "CREATE ROLE IF NOT EXISTS theirs",
+                 "ALTER ROLE theirs WITH PASSWORD = 'second'"});
+        crash_and_restart(scenario);
+        regain(scenario, Side::target);
+        EXPECT_TRUE(target.cluster().accepts_login("billing", "second"));
+        EXPECT_TRUE(target.cluster().accepts_login("theirs", "first")) << "the sender has not created it there";
+    });
+}
+
+TEST(PendingRoles, ALongBacklogKeepsNoClientOut) {
+    Scenario::play({"logins"}, [](Scenario& scenario) {
+        const Words changes{"REVOKE MODIFY ON shop.orders FROM reader", "GRANT MODIFY ON shop.orders TO reader"};
+        begin_without(scenario, Side::target);
+        for (int i = 0; i < 100; ++i) send_as(scenario, kAdmin, changes);
+        // The backlog takes 40 s at this distance.
+        scenario.set_links(Side::target, [](Host proxy, Host node) { network::set_delay(proxy, node, Millis(100)); });
+        scenario.set_links(Side::target, network::open);
+        for (int i = 0; i < 20; ++i) {
+            std::this_thread::sleep_for(Seconds(2));
+            send_as(scenario, kAdmin, changes);
+        }
+        Scenario::await("it is in step", Seconds(90), [&] { return scenario.migration("acme").sync == "in_step"; });
+        EXPECT_TRUE(scenario.world().site(Side::target).cluster().allows(kReader, Right::modify, "shop", "orders"));
+    });
+}
+
 TEST(PendingRoles, ANamesakeGetsNoRightFromARestart) {
     // The target's reader is another user, or is locked out.
     for (const auto* option : {"PASSWORD = 'another'", "LOGIN = false"}) {

@@ -131,6 +131,17 @@ TEST(Rights, TheCreatorOfATableHasItsRightsOnBothClusters) {
     });
 }
 
+TEST(Rights, TheCreatorOfAKeyspaceHasItsRightsOnBothClusters) {
+    play_with_roles({}, Phase::shadow_sync, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        for (const auto side : routing::kSides) world.site(side).execute("GRANT CREATE ON ALL KEYSPACES TO " + kReader);
+        const std::string replication = "{'class': 'NetworkTopologyStrategy', 'datacenter1': 1}";
+        EXPECT_EQ(outcome_for(world, kReader, "CREATE KEYSPACE mine WITH replication = " + replication), "ok");
+        EXPECT_EQ(outcome_for(world, kAdmin, "CREATE TABLE mine.notes (id int PRIMARY KEY)"), "ok");
+        EXPECT_TRUE(world.site(Side::target).cluster().allows(kReader, Right::modify, "mine", "notes"));
+    });
+}
+
 TEST(Rights, ARightOnTheSourceDropsNothingThatOnlyTheTargetHas) {
     play_with_roles({}, Phase::shadow_sync, [](Scenario& scenario) {
         auto& world = scenario.world();
