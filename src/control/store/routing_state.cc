@@ -31,8 +31,9 @@ Status check_keyspace_map(const RoutingState& stored, const cql::KeyspaceMap* ma
         for (const auto& [source, target] : one->pairs()) {
             if (!is_renamed_in_use(source) && !is_renamed_in_use(target)) continue;
             return fail(Errc::conflict,
-                        fmt::format("--map-keyspace is '{}', but the keyspace {} has begun to move with the map '{}'. "
-                                    "Start with that map. It can change once the keyspace's migrations are cancelled "
+                        fmt::format("--map-keyspace is '{}', but the keyspace {} is in a scope that has begun to move "
+                                    "with the map '{}'. Start with that map, and give a new keyspace the same name on "
+                                    "both clusters. The map can change once the keyspace's migrations are cancelled "
                                     "and deleted, and --phase is source_only",
                                     given.text(), is_renamed_in_use(source) ? source : target, stored.keyspace_map));
         }
