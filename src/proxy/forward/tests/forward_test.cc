@@ -28,9 +28,8 @@ class Fleet {
         context_.prepared = &prepared_;
         context_.on_message = [this](const std::string&) { ++messages; };
         follower = std::make_unique<Proxy>(context_, std::vector<Shard*>{&world.loop.shard()});
-        const auto standing = std::make_shared<Standing>();
-        standing->set({}, kFarAway, {3, 6});
-        part_.standing = standing;
+        hear_round(6);
+        part_.standing = following_standing_;
         let_lead(true);
         const auto announce = [this](routing::ScopeId scope) { world.proxy->allow_writes({scope}); };
         world.loop.run_void([&] { return world.proxy->take_part({true, {}, {}, leading_standing_, 3, announce}); });
@@ -64,6 +63,7 @@ class Fleet {
     ProxyContext& context() { return context_; }
     /// Whether the world's own proxy still has the lease.
     void let_lead(bool leads) { leading_standing_->set(leads ? kFarAway : SteadyTime{}, kFarAway, {3, 5}); }
+    void hear_round(std::uint64_t round) { following_standing_->set({}, kFarAway, {3, round}); }
     void cut_off() { leading_standing_->set({}, {}, {3, 5}); }
     Standing& leading_standing() { return *leading_standing_; }
     std::unique_ptr<Client> client(ProtocolVersion version = ProtocolVersion::v4) {
@@ -88,6 +88,7 @@ class Fleet {
     std::uint64_t epoch_ = 0;
     FleetPart part_;
     std::shared_ptr<Standing> leading_standing_ = std::make_shared<Standing>();
+    std::shared_ptr<Standing> following_standing_ = std::make_shared<Standing>();
 
   public:
     std::unique_ptr<Proxy> follower;
@@ -272,8 +273,36 @@ TEST(Forward, ARequestOfAnOldRoundIsRefused) {
     Fleet fleet;
     auto client = fleet.client();
     fleet.leading_standing().set(kFarAway, kFarAway, {3, 7});
+    const auto change = client->query("TRUNCATE app.settings");
     EXPECT_EQ(Client::error(client->run(kInsert)), ErrorCode::is_bootstrapping);
+    const auto refusal = client->wait(change);
+    EXPECT_NE(text_of(refusal).find("Last attempt: this proxy is not the leader"), std::string_view::npos);
     EXPECT_TRUE(fleet.world.source->applied.empty());
+}
+
+TEST(Forward, AChangeThatWaitedForALoginHasTheNewestRound) {
+    Fleet fleet({{"alice", "a"}, {"bob", "b"}});
+    auto& loop = fleet.world.loop;
+    std::unique_ptr<LyingServer> leader;
+    loop.on([&] { leader = std::make_unique<LyingServer>("leader"); });
+    leader->authenticator = fleet.world.source->authenticator;
+    leader->users = fleet.world.source->users;
+    leader->holds_logins = true;
+    fleet.lead_by(leader->endpoint());
+    Client client(loop, fleet.address);
+    client.ask_startup();
+    const auto token = cluster::Credentials{"alice", "a"}.plain_token();
+    client.ask(
+        [&](Bytes& out, const cql::RequestHead& head) { cql::encode_auth_response(out, head, cql::CellView(token)); });
+
+    const auto change = client.query("TRUNCATE app.settings");
+    loop.until([&] { return !leader->held_logins.empty(); });
+    fleet.hear_round(60);
+    loop.on([&] { leader->release_logins(); });
+    EXPECT_TRUE(Client::is_result(client.wait(change)));
+    EXPECT_EQ(leader->asked.size(), 1U);
+    for (auto& one : leader->asked) EXPECT_EQ(take_mark(one.frame).value_or(ForwardMark()).round, 60U);
+    loop.on([&] { leader.reset(); });
 }
 
 TEST(Forward, AProxyThatStopsHearsOfTheFleetUntilItsLastRequestHasEnded) {
