@@ -60,7 +60,8 @@ std::string remedy_of(const control::GateResult& closed, const control::ChangeRe
         case MoveGate::tombstones_kept:
             return "raise gc_grace_seconds on the target";
         case MoveGate::ttls_known:
-            return "choose a rule for the table in the setting collection-ttl, or wait for writers with old timestamps";
+            // Each cause has its own remedy, and the detail names it.
+            return "do what the gate ttls_known says";
         case MoveGate::other_clients:
             return {};
         case MoveGate::reads_mergeable:

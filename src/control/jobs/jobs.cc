@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "base/inject.h"
+#include "base/utf8.h"
 #include "control/jobs/checkpoint_rows.h"
 
 namespace penumbra::control {
@@ -16,6 +17,15 @@ Nanos flush_interval(std::size_t jobs) {
     return Millis(250) * static_cast<int>(std::max<std::size_t>(jobs, 2));
 }
 
+/// The table and the start of the key. A long key would hide the cause behind it. The sample keeps the whole key.
+std::string row_in_message(const sync::Difference& sample) {
+    constexpr std::size_t kLongest = 200;
+    const auto& key = sample.key;
+    std::size_t end = 0;
+    while (end < std::min(key.size(), kLongest)) end += code_point_at(key, end).length;
+    return fmt::format("{} {}{}", sample.table, key.substr(0, end), end < key.size() ? "…" : "");
+}
+
 /// Why a copy failed, or which place a cluster could not read. Empty: it is complete.
 std::string why_incomplete(const JobRecord& record) {
     if (!record.error.empty()) return record.error;
@@ -23,7 +33,7 @@ std::string why_incomplete(const JobRecord& record) {
     if (record.report.refused > 0) {
         const auto first = std::ranges::find(samples, sync::DifferenceKind::refused, &sync::Difference::kind);
         const auto example = first == samples.end() ? ""
-                                                    : fmt::format(", such as {} {}: {}{}", first->table, first->key,
+                                                    : fmt::format(", such as {}: {}{}", row_in_message(*first),
                                                                   first->source, first->target);
         return fmt::format("the shadow rejected {} writes{}", record.report.refused, example);
     }
@@ -31,7 +41,7 @@ std::string why_incomplete(const JobRecord& record) {
     if (unread == samples.end()) return {};
     const auto others = record.report.unread > 1 ? fmt::format(" (and {} more)", record.report.unread - 1) : "";
     const bool on_source = !unread->source.empty();
-    return fmt::format("the {} cannot read {} {}: {}{}", on_source ? "source" : "target", unread->table, unread->key,
+    return fmt::format("the {} cannot read {}: {}{}", on_source ? "source" : "target", row_in_message(*unread),
                        on_source ? unread->source : unread->target, others);
 }
 

@@ -43,6 +43,20 @@ TEST_F(EvidenceTest, ACopyWithRejectedRowsIsNotCopied) {
     EXPECT_THAT(refusal_of(Phase::shadow_sync), ::testing::HasSubstr("rejected 2 writes"));
 }
 
+TEST_F(EvidenceTest, ALongKeyDoesNotHideWhyItsRowWasRejected) {
+    take_to(Phase::shadow_async);
+    world.work.rejected = 1;
+    run(JobKind::copy);
+    const auto migration = world.store->migrations().value().at(0);
+    auto job = world.store->last_job(migration.id, JobKind::copy).value().value();
+    job.report.samples.push_back(
+        {"shop.orders", "id='" + std::string(80'000, 'x') + "'", "", sync::DifferenceKind::refused, "", "too long"});
+    ASSERT_TRUE(world.store->end_job(job, migration));
+    const auto refusal = refusal_of(Phase::shadow_sync);
+    EXPECT_THAT(refusal, ::testing::HasSubstr("xx…: too long"));
+    EXPECT_LT(refusal.size(), 1000U);
+}
+
 TEST_F(EvidenceTest, ARepairWithUnreadRowsIsNotClean) {
     take_to(Phase::shadow_sync);
     world.work.differences = 1;

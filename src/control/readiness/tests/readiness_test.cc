@@ -502,6 +502,22 @@ TEST_F(ReadinessGates, ARefusalEndsWhenItsLimitIsRaised) {
     EXPECT_FALSE(passes_at("1MiB")) << "the new limit is too low as well";
 }
 
+TEST_F(ReadinessGates, OnlyALimitWithASettingIsToBeRaised) {
+    const auto detail_after = [&](const std::string& error) {
+        usage.add_incident({proxy::Incident::Kind::refused,
+                            routing::Side::target,
+                            error.size(),
+                            {"shop", "orders"},
+                            "insert",
+                            error,
+                            shard.clock().now()});
+        return judged(MoveGate::statements_ready).detail;
+    };
+    EXPECT_THAT(detail_after("Key length of 80000 is longer than maximum of 65535"),
+                ::testing::AllOf(HasSubstr("Change the application"), ::testing::Not(HasSubstr("Raise"))));
+    EXPECT_THAT(detail_after("Batch too large"), HasSubstr("(Batch too large). Raise the limit"));
+}
+
 TEST_F(ReadinessGates, ARefusedStatementIsShownWithoutValuesUntilTheWindowHasPassed) {
     const std::string text = "SELECT dateOf(id) FROM shop.orders WHERE k = 'private'";
     sends(text, Seconds(120));
