@@ -744,6 +744,14 @@ ROUNDS = {
         "key_only_tables ttl_locks",
         "create_first:824627 writes_refused:32551 run:17626 rejected_drop:76189",
     ),
+    "a_lock_ends_on_a_shadow_that_has_lost_its_last_insert": (
+        19000819,
+        "intent_durability key_only_tables collections shared_tables cursors client_timestamps concurrent_clients "
+        "ttl_locks",
+        "create_first:601982 run:685937 follow_advice:552844 purpose:19275 complete:823384 cluster_snapshot:909221 "
+        "switch_after_outage:78258 switch_after_outage:605510 link_outage:494416 switch_after_outage:633645 "
+        "cluster_older_files:48713",
+    ),
     "a_power_loss_takes_a_deletion_from_before_the_shadowing": (
         18100911,
         "distance deferred_indexes intent_durability uuid_tenants collections counters ttls old_timestamps "

@@ -10,6 +10,7 @@
 #include "sync/jobs/copy.h"
 #include "sync/jobs/verify.h"
 #include "sync/pending/effect.h"
+#include "sync/rows/schema_check.h"
 #include "sync/sample/rejected_rows.h"
 
 namespace penumbra::control {
@@ -150,6 +151,30 @@ bool may_have_lost_originals(const Migration& migration) {
     });
 }
 
+/// A shadow that has lost writes may have a key-only row from an earlier INSERT, with another TTL. The verify finds
+/// such rows equal. So the markers of their table become guesses, and the search for expired rows lists them.
+void doubt_markers(const Doubts& doubts, const sync::Pair& pair, const sync::Evidence& evidence) {
+    using Kind = sync::Observation::Kind;
+    const auto guessed = sync::Observation::guessed_markers_on(routing::other(pair.primary));
+    const auto now = Shard::here().clock().wall_micros();
+    auto& observations = *evidence.observations;
+    const auto schema = pair.from.schema();
+    // Only a new process lacks the schema, and it lists the rows in any case.
+    if (!schema || INJECT("control.trust_markers_after_loss")) return;
+    for (const auto* table : sync::tables_in_scope(*schema, pair.scope, pair.tenant_column)) {
+        const sync::Extent::TableName name(table->keyspace, table->name);
+        const auto is_lost = [&name](const Doubt& one) {
+            return one.cause == Doubt::Cause::shadow_lost && !one.is_sample && !one.rows.tokens_of(name).empty();
+        };
+        if (std::ranges::none_of(doubts, is_lost) ||
+            !observations.contains({Kind::marker_ttl, table->keyspace, table->name}))
+            continue;
+        evidence.key_only_rows->set_unlisted(pair.scope_id, name, now);
+        observations.add({Kind::key_only_rows, table->keyspace, table->name}, now);
+        observations.add({guessed, table->keyspace, table->name, {}, pair.scope_id}, now);
+    }
+}
+
 }  // namespace
 
 MakeMover sync_movers(std::vector<MoverShard> shards, sync::LiveTraffic& traffic, sync::RangeLock& range_lock,
@@ -233,6 +258,8 @@ MakeMover sync_movers(std::vector<MoverShard> shards, sync::LiveTraffic& traffic
                     observations.copied_side(order.migration.id, order.migration.shadow_since.value_or(0));
                 if (!sync.is_unconfirmed && (copied != primary || !may_have_lost_originals(order.migration)))
                     verify.work.copied_side = copied;
+                // The search lists only the copied side, and must not take a row's only copy for an expired one.
+                if (copied != primary && !has_only_copy) doubt_markers(sync.doubts, pair, verify.work.evidence);
                 // The target may have rows from an earlier attempt. The source had no rows of its own at the switch.
                 verify.work.newer_since = forward && !has_only_copy ? order.migration.shadow_since.value_or(0)
                                                                     : std::numeric_limits<std::int64_t>::min();
