@@ -6,6 +6,7 @@
 
 #include <boost/algorithm/string/predicate.hpp>
 
+#include "base/inject.h"
 #include "proxy/mirror/write_reports.h"
 
 namespace penumbra::member {
@@ -111,6 +112,21 @@ std::int64_t ShareGiver::highest_floor() const {
     return context_.floors->highest(shadowed_since_, control_.clock().wall_micros());
 }
 
+/// A follower does not know these tables. It would send a DELETE to the shadow before the primary has accepted it.
+void ShareGiver::find_guessed_tables() {
+    const std::pair now(context_.observations->version(), proxy_.router());
+    if (std::exchange(guessed_as_of_, now) == now || INJECT("member.share_guessed_tables")) return;
+    guessed_tables_.clear();
+    for (const auto& [one, at] : context_.observations->all()) {
+        const auto phase = now.second->of_scope(one.scope).route.phase;
+        const auto is_on = [&](routing::Side side) { return one.kind == sync::Observation::guessed_markers_on(side); };
+        // Past the capacity, the default scope stands for all.
+        if (one.scope == routing::kDefaultScope ? std::ranges::any_of(routing::kSides, is_on)
+                                                : routing::is_shadowed(phase) && is_on(routing::primary_of(phase)))
+            guessed_tables_.insert(sync::AnnouncedTables::id_of_open(sync::table_key(one.keyspace, one.table)));
+    }
+}
+
 ShareTable::Facts ShareGiver::facts(MemberId follower) const {
     const auto& member = membership_.member();
     const auto& members = member.record().members;
@@ -121,7 +137,7 @@ ShareTable::Facts ShareGiver::facts(MemberId follower) const {
     made.may_grant = membership_.leads() && workflow_.is_running() && members.contains(follower) &&
                      std::ranges::all_of(members, is_recent) && proxy_.router()->closures().empty();
     made.may_write = !has_pending_default_ttl(*context_.owed_schema);
-    made.is_announced = [&member](ScopeId id) { return member.may_write(id); };
+    made.is_announced = [this, &member](ScopeId id) { return member.may_write(id) && !guessed_tables_.contains(id); };
     made.highest_floor = highest_floor();
     made.wall_micros = control_.clock().wall_micros();
     return made;
@@ -129,6 +145,7 @@ ShareTable::Facts ShareGiver::facts(MemberId follower) const {
 
 Task<Result<ShareReport>> ShareGiver::call(MemberId follower, Links::Channel* channel,
                                            std::optional<Nanos> slow_after) {
+    find_guessed_tables();
     auto next = table_.next_call(follower, facts(follower), lease_clock());
     next.differing = context_.write_samples->differing();
     next.slow_after = slow_after;

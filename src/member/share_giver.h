@@ -2,6 +2,7 @@
 
 #include <functional>
 #include <list>
+#include <utility>
 
 #include "member/membership.h"
 #include "member/share_table.h"
@@ -43,6 +44,7 @@ class ShareGiver final : public proxy::Followers {
     Task<void> doubt_losses();
     Task<void> serve(fleet::MemberId follower, fleet::Term term);
     Task<Result<ShareReport>> call(fleet::MemberId follower, Links::Channel* channel, std::optional<Nanos> slow_after);
+    void find_guessed_tables();
     ShareTable::Facts facts(fleet::MemberId follower) const;
     std::int64_t highest_floor() const;
     void take(fleet::MemberId follower, const ShareReport& report);
@@ -59,6 +61,8 @@ class ShareGiver final : public proxy::Followers {
     Shard& control_;
     storage::WriteRing& ring_;
     ShareTable table_;
+    proxy::ShareIds guessed_tables_;                              ///< A primary may have guessed row markers in these.
+    std::pair<std::uint64_t, routing::RouterPtr> guessed_as_of_;  ///< the version of the observations, and the routes
     std::int64_t shadowed_since_ = 0;  ///< the latest of this process; TimestampFloors::begin() covers earlier ones
     Nanos slow_after_{0};
     std::size_t waits_ = 0;

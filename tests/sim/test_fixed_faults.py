@@ -778,6 +778,12 @@ ROUNDS = {
         "create_first:519511 run:715064 role_created:536920 default_ttl_changes:150322 create:562455 run:987089 "
         "verify:630191 cluster_power_loss:863675 link_reset:750890 cluster_power_loss:378748",
     ),
+    "a_refused_deletion_of_a_copied_row_is_no_expiry": (
+        19001006,
+        "fleet uuid_tenants key_only_tables collections shared_tables reads_over_tenants consistency_levels retries",
+        "create_first:921533 run:301647 follow_advice:953650 create:69939 follow_advice:531282 run:958142 "
+        "writes_refused:666332",
+    ),
 }
 
 

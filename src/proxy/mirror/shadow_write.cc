@@ -31,6 +31,19 @@ TtlChange default_ttl_change(const ClientRequest& request, ShardServices& shard)
     return INJECT("proxy.write_under_other_default_ttl") ? TtlChange::none : found;
 }
 
+/// Whether the request deletes rows of a table that may have guessed row markers on the primary.
+bool deletes_beside_guesses(const ClientRequest& request, const sync::Observations& observations) {
+    const auto guessed = sync::Observation::guessed_markers_on(routing::primary_of(request.phase));
+    const auto is_affected = [&](const PlanPart& part) {
+        return part.deletes_rows && std::ranges::any_of(request.scopes, [&](routing::ScopeId scope) {
+                   return observations.holds_for(guessed, part.keyspace, part.table, scope);
+               });
+    };
+    return std::ranges::any_of(request.pieces, [&](const Piece& piece) {
+        return piece.plan->deletes_rows && std::ranges::any_of(piece.plan->parts, is_affected);
+    });
+}
+
 }  // namespace
 
 ShadowWrite::ShadowWrite(ShardServices& shard, ClientRequest& request, const Leg& primary, Owner& owner)
@@ -92,8 +105,10 @@ bool ShadowWrite::is_authorized() const {
 bool ShadowWrite::deletes_copied_rows() const {
     // A crash must not leave this write on the source alone. sync::RowMarkers would take its copied rows for expired,
     // and so apply only a part of it to the target.
-    return request_.traits.deletes_atomically && request_.phase == routing::Phase::target_primary &&
-           !INJECT("proxy.delete_on_source_first");
+    if (request_.traits.deletes_atomically && request_.phase == routing::Phase::target_primary)
+        return !INJECT("proxy.delete_on_source_first");
+    // It would also apply a DELETE that the primary refuses. No resync could restore the TTL of the shadow's marker.
+    return deletes_beside_guesses(request_, *shard_.context().observations) && !INJECT("proxy.shadow_refused_deletion");
 }
 
 bool ShadowWrite::overwrites_lists_only() const {

@@ -540,6 +540,31 @@ TEST(Expiry, ARenewalPastTheQuotaThatTheShadowRefusesIsRejected) {
     });
 }
 
+TEST(Expiry, ARefusedDeletionIsNoExpiry) {
+    Scenario::play({"fleet", "key_only_tables"}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        succeed(world, {"migration", "create", "acme", "--tenant", "acme"});
+        ASSERT_TRUE(world.refresh());
+        auto& partition = scenario.partition("acme", Columns::none);
+        Dice dice(1);
+        ASSERT_TRUE(world.session.write(partition, insertion(partition.table(), 1, dice), dice));
+        std::this_thread::sleep_for(Seconds(4));
+        succeed(world, {"run", "acme", "--until", "target_primary"});
+        scenario.avoid(scenario.leader());
+        // The follower asks for a share of the table.
+        for (int count = 0; count < 30; ++count) {
+            ASSERT_TRUE(world.session.write(partition, deletion(partition.table(), 0), dice));
+            std::this_thread::sleep_for(Millis(100));
+        }
+        world.disturbances.mark();
+        world.site(Side::target).cluster().refuse_writes(Seconds(1));
+        ASSERT_FALSE(world.session.write(partition, deletion(partition.table(), 1), dice));
+        world.site(Side::target).cluster().heal();
+        std::this_thread::sleep_for(Seconds(5));
+        for (const auto side : routing::kSides) EXPECT_TRUE(world.rows_on(side, partition).contains(1));
+    });
+}
+
 TEST(Expiry, ACopyReplacesTheTtlThatAnEarlierMoveHasLeft) {
     Scenario::play({}, [](Scenario& scenario) {
         auto& world = scenario.world();
