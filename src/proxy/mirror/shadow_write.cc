@@ -1,6 +1,7 @@
 #include "proxy/mirror/shadow_write.h"
 
 #include <algorithm>
+#include <tuple>
 
 #include <fmt/format.h>
 
@@ -31,13 +32,39 @@ TtlChange default_ttl_change(const ClientRequest& request, ShardServices& shard)
     return INJECT("proxy.write_under_other_default_ttl") ? TtlChange::none : found;
 }
 
+/// This shard's copy of the observations of guessed row markers, in their order. It spares a DELETE their mutex.
+const std::vector<sync::Observation>& guessed_markers(const std::shared_ptr<sync::Observations>& observations) {
+    thread_local struct {
+        std::shared_ptr<sync::Observations> of;
+        std::uint64_t version = 0;
+        std::vector<sync::Observation> guessed;
+    } copy;
+    const auto version = observations->version();
+    if (copy.of == observations && copy.version == version) [[likely]]
+        return copy.guessed;
+    copy = {observations, version, {}};
+    for (const auto& [one, seen_at] : observations->all()) {
+        for (const auto side : routing::kSides) {
+            if (one.kind == sync::Observation::guessed_markers_on(side)) copy.guessed.push_back(one);
+        }
+    }
+    return copy.guessed;
+}
+
 /// Whether the request deletes rows of a table that may have guessed row markers on the primary.
-bool deletes_beside_guesses(const ClientRequest& request, const sync::Observations& observations) {
-    const auto guessed = sync::Observation::guessed_markers_on(routing::primary_of(request.phase));
+bool deletes_beside_guesses(const ClientRequest& request, const std::shared_ptr<sync::Observations>& observations) {
+    const auto kind = sync::Observation::guessed_markers_on(routing::primary_of(request.phase));
+    const auto table_of = [](const sync::Observation& one) { return std::tie(one.kind, one.keyspace, one.table); };
+    const auto is_of_request = [&request](const sync::Observation& one) {
+        // Past the capacity, the default scope stands for all.
+        return one.scope == routing::kDefaultScope ||
+               std::ranges::find(request.scopes, one.scope) != request.scopes.end();
+    };
     const auto is_affected = [&](const PlanPart& part) {
-        return part.deletes_rows && std::ranges::any_of(request.scopes, [&](routing::ScopeId scope) {
-                   return observations.holds_for(guessed, part.keyspace, part.table, scope);
-               });
+        if (!part.deletes_rows) return false;
+        const auto table = std::tie(kind, part.keyspace, part.table);
+        return std::ranges::any_of(std::ranges::equal_range(guessed_markers(observations), table, {}, table_of),
+                                   is_of_request);
     };
     return std::ranges::any_of(request.pieces, [&](const Piece& piece) {
         return piece.plan->deletes_rows && std::ranges::any_of(piece.plan->parts, is_affected);
@@ -108,7 +135,7 @@ bool ShadowWrite::deletes_copied_rows() const {
     if (request_.traits.deletes_atomically && request_.phase == routing::Phase::target_primary)
         return !INJECT("proxy.delete_on_source_first");
     // It would also apply a DELETE that the primary refuses. No resync could restore the TTL of the shadow's marker.
-    return deletes_beside_guesses(request_, *shard_.context().observations) && !INJECT("proxy.shadow_refused_deletion");
+    return deletes_beside_guesses(request_, shard_.context().observations) && !INJECT("proxy.shadow_refused_deletion");
 }
 
 bool ShadowWrite::overwrites_lists_only() const {
