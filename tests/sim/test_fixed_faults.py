@@ -784,6 +784,13 @@ ROUNDS = {
         "create_first:921533 run:301647 follow_advice:953650 create:69939 follow_advice:531282 run:958142 "
         "writes_refused:666332",
     ),
+    "a_cluster_that_lacks_a_rename_still_has_the_only_copy": (
+        19001429,
+        "distance automatic_failover deferred_indexes intent_durability counters shared_tables batches cursors "
+        "reads_over_tenants logins steady_timeouts table_moves tuning renamed_keyspaces",
+        "create_first:124351 run:96093 create:432649 cancel:955931 cleanup:480014 run:549728 follow_advice:752483 "
+        "cluster_power_loss:335513 outage_swaps:345402 failover:581680 rename_key:44258",
+    ),
 }
 
 

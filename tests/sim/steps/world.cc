@@ -402,9 +402,14 @@ std::set<int> World::rows_on(Side side, const Partition& partition) {
     std::set<int> ids;
     if (side == retired) return ids;
     const auto& table = partition.table();
-    if (!site(side).cluster().catalog().table(table.keyspace, table.name)) return ids;
-    // A cluster that lacks a change of the schema may refuse the read.
-    const auto result = site(side).cluster().read(partition.select());
+    const auto stored = site(side).cluster().catalog().table(table.keyspace, table.name);
+    if (!stored) return ids;
+    // A cluster that lacks a RENAME has the rows under the key's former name.
+    auto key = table.key_columns;
+    key.front() = stored->columns.front().name;
+    const auto select = fmt::format("SELECT * FROM {} WHERE {} = ?", table.full_name(), fmt::join(key, " = ? AND "));
+    // A cluster that lacks another change of the schema may refuse the read.
+    const auto result = site(side).cluster().read(partition.bind(select));
     if (!result) return ids;
     for (const auto& row : result.value().rows) {
         if (const auto id = int_of(result.value(), row, "id")) ids.insert(*id);
