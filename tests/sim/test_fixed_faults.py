@@ -791,6 +791,16 @@ ROUNDS = {
         "create_first:124351 run:96093 create:432649 cancel:955931 cleanup:480014 run:549728 follow_advice:752483 "
         "cluster_power_loss:335513 outage_swaps:345402 failover:581680 rename_key:44258",
     ),
+    "the_search_copies_a_row_whose_key_does_not_fit_the_record": (
+        19001293,
+        "replicas automatic_failover uuid_tenants key_only_tables views ttls batches cursors reads_over_tenants "
+        "concurrent_clients spare_nodes consistency_levels batch_frames ttl_locks small_capacities",
+        "create_first:979524 proxy_clock_jumps:244839 run:365648 run:899294 run:316835 replica_fault:859925 "
+        "undo_restore:338282 run:339537 replica_fault:246290 run:709362 run:277213 regroup:945093 create_first:879455 "
+        "node_moves:778708 run:359055 node_moves:398972 undo_restore:854814 rolling_restart:692184 "
+        "proxy_clock_jumps:165257 cancel:586271 complete:181773 node_restarts:506856 link_reset:461793 "
+        "complete:997790 bypass:583718 cluster_killed:626191 replica_fault:506519",
+    ),
 }
 
 

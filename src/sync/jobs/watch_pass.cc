@@ -435,9 +435,13 @@ Task<Status> WatchPass::take_ends(ShapePtr shape, Work* work, routing::Side on, 
     record.remove(id, *shape, ends->ended);
 
     // A repair may have left these out: see RowMarkers::has_probably_expired().
+    // In an unlisted table, that includes the rows whose keys did not fit into the record.
+    const bool is_any_guess =
+        record.is_unlisted(id, keyspace_and_table(*shape)) &&
+        observations.holds_for(Observation::guessed_markers_on(on), table.keyspace, table.name, id);
     std::vector<OwedResync> missing;
     for (const auto& key : ends->newer) {
-        if (on == work->pair.primary && is_guess(key)) missing.push_back(resync_of(*shape, key));
+        if (on == work->pair.primary && (is_any_guess || is_guess(key))) missing.push_back(resync_of(*shape, key));
         // A resync may have written the marker a moment ago.
         if (on != work->pair.primary && has_removals)
             options_.evidence.cell_removals->add_row(id, keyspace_and_table(*shape), key, wall_seconds() + kReadAgain,
