@@ -125,11 +125,13 @@ struct Work {
         const auto schema = cluster(primary).schema();
         return schema && cql::ddl::effect_of(*statement, keyspace, *schema) == cql::ddl::Effect::there;
     }
-    /// The other cluster's schema is not known, so it may have an object that the primary lacks.
+    /// The statement changes nothing on the primary, and the other cluster cannot be asked whether it may change that
+    /// one. A shadow that is down also looks so while an earlier run of the statement is pending.
     bool may_change_foreign_object() const {
         const auto own = cluster(primary).schema();
-        return !cluster(there()).schema() && cluster(there()).authenticator() && own &&
-               changes_nothing_of(*statement, keyspace, subject, *own);
+        const auto& other = cluster(there());
+        if (!other.authenticator() || !own || !changes_nothing_of(*statement, keyspace, subject, *own)) return false;
+        return !other.schema() || (!other.is_connected() && !is_authority_there() && changes_foreign_object());
     }
     bool changes_foreign_object() const {
         const auto own = cluster(primary).schema();
@@ -252,7 +254,14 @@ schema::OwedSchemaChange Work::note() const {
         return table ? table->id : cql::Uuid{};
     };
     change.primary_table = id_on(primary);
-    change.other_table = id_on(there());
+    // Behind a pending DROP, this change meets a successor of the other cluster's table, whose id is not known yet.
+    const auto drops_it = [&](const schema::OwedSchemaChange& earlier) {
+        const auto parsed = cql::parse(earlier.statement);
+        return parsed.schema && parsed.schema->verb == cql::SchemaStatement::Verb::drop &&
+               schema::object_of(parsed, earlier.keyspace).meets(object);
+    };
+    if (std::ranges::none_of(context().owed_schema->list(there()), drops_it) || INJECT("proxy.name_dropped_table"))
+        change.other_table = id_on(there());
     return change;
 }
 

@@ -41,6 +41,8 @@ std::string_view merge_obstacle(const cql::Statement& select, const cql::Table& 
                                 return calls_user_aggregate(selector.expression, schema);
                             });
     if (aggregates && select.group_by.empty() && !counts_rows(select)) return "an aggregate other than count(*)";
+    // The merge would count rows, and so hide that the server refuses this.
+    if (counts_rows(select) && select.per_partition_limit) return "count(*) with PER PARTITION LIMIT";
     if (select.order_by.empty()) return {};
     if (select.order_by.front().direction == cql::Ordering::Direction::nearest) return "ANN OF";
     const auto is_fixed = [&](const cql::ColumnDef* column) { return select.value_of(column->name) != nullptr; };

@@ -163,6 +163,24 @@ TEST(Rights, ARightOnTheSourceDropsNothingThatOnlyTheTargetHas) {
     });
 }
 
+TEST(Rights, ASchemaScriptRunsAgainWhileTheShadowIsDown) {
+    play_with_roles({}, Phase::shadow_sync, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        auto& target = world.site(Side::target);
+        target.execute("CREATE TABLE shop.salaries (tenant_id text PRIMARY KEY)");
+        EXPECT_EQ(outcome_for(world, kAdmin, "CREATE TABLE shop.coupons (code text PRIMARY KEY)"), "ok");
+        scenario.set_links(Side::target, network::cut);
+        std::this_thread::sleep_for(Seconds(5));
+        for (const auto* table : {"coupons", "coupons", "salaries"})
+            EXPECT_EQ(outcome_for(world, kAdmin, fmt::format("DROP TABLE IF EXISTS shop.{}", table)), "ok") << table;
+        scenario.set_links(Side::target, network::open);
+        Scenario::await("the target has the DROP", Seconds(60),
+                        [&] { return !target.cluster().catalog().table("shop", "coupons"); });
+        std::this_thread::sleep_for(Seconds(10));
+        EXPECT_TRUE(target.cluster().catalog().table("shop", "salaries"));
+    });
+}
+
 TEST(Rights, EachClusterDecidesAboutItsOwnRoles) {
     play_with_roles({}, Phase::shadow_sync, [](Scenario& scenario) {
         auto& world = scenario.world();

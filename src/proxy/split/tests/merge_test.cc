@@ -43,6 +43,7 @@ TEST_F(MergeQueryTest, NamesWhatCannotBeMerged) {
     EXPECT_EQ(obstacle("SELECT k, max(v) FROM t GROUP BY k"), "");
     EXPECT_EQ(obstacle("SELECT k, max(v) FROM t GROUP BY k", "c"), "GROUP BY");
     EXPECT_EQ(obstacle("SELECT max(v) FROM t"), "an aggregate other than count(*)");
+    EXPECT_EQ(obstacle("SELECT count(*) FROM t PER PARTITION LIMIT 2"), "count(*) with PER PARTITION LIMIT");
     EXPECT_EQ(obstacle("SELECT * FROM t WHERE k IN (1, 2) ORDER BY c"), "ORDER BY over several partitions");
 }
 
