@@ -4,6 +4,7 @@
 #include <array>
 #include <vector>
 
+#include <boost/algorithm/string/predicate.hpp>
 #include <fmt/format.h>
 
 #include "base/inject.h"
@@ -42,6 +43,30 @@ bool has_renewed_column(const cql::Table& table, const std::string& identity) {
         const auto& [column, at] = drop;
         return table.column(column) != nullptr && identity.find(fmt::format(" {}@{}", column, at)) == std::string::npos;
     });
+}
+
+/// Whether a cluster needs a change although the primary no longer has all that it added. The primary may have kept
+/// some of its columns, or a later pending change may use its type.
+bool is_still_needed(const OwedSchemaChange& change, const OwedSchema& owed, const cql::Schema& primary,
+                     const cql::Schema& there) {
+    if (INJECT("schema.skip_needed_change")) return false;
+    const auto statement = cql::parse(change.statement);
+    const auto object = object_of(statement, change.keyspace);
+    if (statement.schema && statement.schema->object == cql::SchemaStatement::Object::type) {
+        const auto may_use_it = [&](const OwedSchemaChange& later) {
+            const auto other = object_of(cql::parse(later.statement), later.keyspace);
+            return later.id > change.id && other.keyspace == object.keyspace && other.name != object.name &&
+                   boost::icontains(later.statement, object.name);
+        };
+        return there.has_keyspace(object.keyspace) && std::ranges::any_of(owed.list(change.to), may_use_it);
+    }
+    const auto columns = cql::ddl::altered_columns(statement);
+    const auto has_some = [&](const cql::Schema& schema) {
+        const auto* table = schema.table(object.keyspace, object.name);
+        return table != nullptr &&
+               std::ranges::any_of(columns, [&](const auto& name) { return table->column(name) != nullptr; });
+    };
+    return has_some(primary) && !has_some(there);
 }
 
 }  // namespace
@@ -275,7 +300,8 @@ Task<SchemaKeeper::Paid> SchemaKeeper::pay(OwedSchemaChange change) {
     } else if (text.empty()) {
         made.record.changes.push_back(
             {"not sent", "no column needs to be dropped on this cluster; a resync removes the old values"});
-    } else if (!drops && !drops_columns && on_primary == Effect::missing) {
+    } else if (!drops && !drops_columns && on_primary == Effect::missing &&
+               !is_still_needed(change, *context_.owed_schema, *primary.value(), *there.value())) {
         made.record.changes.push_back({"not applied", "a later change on the primary replaced it"});
     } else if ((!drops_columns && cql::ddl::effect_of(*statement, change.keyspace, *there.value()) == Effect::there) ||
                (drops && is_other(*there.value(), change.other_table))) {

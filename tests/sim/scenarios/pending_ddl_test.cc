@@ -67,6 +67,45 @@ void expect_no_row_returns(Scenario& scenario) {
     scenario.expect_nothing_lost("acme");
 }
 
+/// The shadow has shop.notes, and misses the changes. Returns when it has had time to apply them.
+void change_without_the_shadow(Scenario& scenario, const Words& changes) {
+    auto& session = scenario.world().session;
+    scenario.begin("acme", routing::Phase::shadow_sync);
+    EXPECT_EQ(session.send_ddl("CREATE TABLE shop.notes (id int PRIMARY KEY)"), Outcome::applied);
+    scenario.set_links(Side::target, network::cut);
+    std::this_thread::sleep_for(Seconds(1));  // The proxy notices the loss.
+    for (const auto& change : changes) EXPECT_EQ(session.send_ddl(change), Outcome::applied) << change;
+    scenario.set_links(Side::target, network::open);
+    std::this_thread::sleep_for(kSettled);
+}
+
+bool shadow_has(Scenario& scenario, const std::string& column, const std::string& table) {
+    const auto found = scenario.world().site(Side::target).cluster().catalog().table("shop", table);
+    return found != nullptr && found->column(column) != nullptr;
+}
+
+TEST(PendingDdl, AShadowGetsTheLastOfSeveralSuccessors) {
+    Scenario::play({}, [](Scenario& scenario) {
+        change_without_the_shadow(scenario,
+                                  {"DROP TABLE shop.notes", "CREATE TABLE shop.notes (id int PRIMARY KEY, a int)",
+                                   "DROP TABLE shop.notes", "CREATE TABLE shop.notes (id int PRIMARY KEY, b int)"});
+        EXPECT_TRUE(shadow_has(scenario, "b", "notes"));
+    });
+}
+
+TEST(PendingDdl, AShadowGetsWhatAnUndoneChangeLeaves) {
+    Scenario::play({}, [](Scenario& scenario) {
+        change_without_the_shadow(
+            scenario,
+            {"ALTER TABLE shop.notes ADD (a int, b int)", "ALTER TABLE shop.notes DROP a",
+             "CREATE TYPE shop.spot (x int)", "CREATE TABLE shop.places (id int PRIMARY KEY, a frozen<spot>)",
+             "DROP TABLE shop.places", "DROP TYPE shop.spot", "CREATE TABLE shop.places (id int PRIMARY KEY, b int)"});
+        EXPECT_FALSE(shadow_has(scenario, "a", "notes"));
+        EXPECT_TRUE(shadow_has(scenario, "b", "notes"));
+        EXPECT_TRUE(shadow_has(scenario, "b", "places"));
+    });
+}
+
 TEST(PendingDdl, ARestartReplaysNoWriteOverATruncate) {
     Scenario::play({}, [](Scenario& scenario) {
         scenario.begin("acme", routing::Phase::shadow_sync);
