@@ -256,8 +256,11 @@ schema::OwedSchemaChange Work::note() const {
     change.primary_table = id_on(primary);
     // Behind a pending DROP, this change meets a successor of the other cluster's table, whose id is not known yet.
     const auto drops_it = [&](const schema::OwedSchemaChange& earlier) {
+        using Object = cql::SchemaStatement::Object;
         const auto parsed = cql::parse(earlier.statement);
-        return parsed.schema && parsed.schema->verb == cql::SchemaStatement::Verb::drop &&
+        const auto& ddl = parsed.schema;
+        return ddl && ddl->verb == cql::SchemaStatement::Verb::drop &&
+               (ddl->object == Object::table || ddl->object == Object::keyspace) &&
                schema::object_of(parsed, earlier.keyspace).meets(object);
     };
     if (std::ranges::none_of(context().owed_schema->list(there()), drops_it) || INJECT("proxy.name_dropped_table"))
