@@ -566,7 +566,8 @@ TEST(RequestDeadline, AConditionalWriteWhoseRowIsNotReadInTimeIsPending) {
     };
     const auto client = world.client();
     const auto response = client->run("INSERT INTO app.rows (tenant, id, v) VALUES ('acme', 1, 'x') IF NOT EXISTS");
-    EXPECT_TRUE(Client::is_result(response));
+    // The shadow is healthy and lacks the write, so the journal alone must not acknowledge it.
+    EXPECT_EQ(Client::error(response), ErrorCode::write_timeout);
     ASSERT_TRUE(read);
     world.loop.on([&] { world.source->error(*read, ErrorCode::invalid); });
     world.settle();
