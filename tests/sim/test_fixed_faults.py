@@ -148,6 +148,12 @@ ROUNDS = {
         "key_only_tables statics reads_over_tenants",
         "create_first:747742 run:247128 column_added_directly:851677",
     ),
+    "a_remedy_adds_no_column_to_a_table_that_was_created_again": (
+        20000230,
+        "fleet small_quota uuid_tenants key_only_tables collections shared_tables ttls batches future_timestamps "
+        "batch_frames",
+        "create_first:247437 column_added_directly:313117 recreate_table:939564 proxy_disk_lost:82370",
+    ),
     "a_switch_knows_the_latest_statement_of_a_follower": (
         251,
         "fleet logins",

@@ -45,14 +45,28 @@ bool is_any_at_rest(World& world, const AppTable& table) {
     return is_at_rest(world) && is_on(world, Side::source, table) && is_on(world, Side::target, table);
 }
 
+/// Runs a change that the model follows. Its remedy spares a later table of the same name, whose model lacks it.
+void alter_directly(World& world, Place place, AppTable& table, const std::string& statement) {
+    world.older_files = {};
+    run_directly(world, place, statement);
+    table.change_schema(statement);
+    if (place == Place::both) return;
+    world.remedies.emplace_back([&world, &table, statement] {
+        const auto replaces_it = [&table](const AppTable* later) {
+            return later != &table && later->full_name() == table.full_name();
+        };
+        if (std::ranges::none_of(world.application.tables.in_use(), replaces_it))
+            run_directly(world, Place::both, statement);
+    });
+}
+
 void change_default_ttl(World& world, Dice& dice, AppTable& table) {
     const Seconds ttl(table.default_ttl == Seconds(20) ? dice.pick({0, 3600}) : dice.pick({20, 20, 3600}));
     const auto statement = fmt::format("ALTER TABLE {} WITH default_time_to_live = {}", table.full_name(), ttl.count());
     world.older_files = {};
     world.has_default_ttls = true;
     if (dice.percent(25) && is_any_at_rest(world, table) && world.view.pending == 0) {
-        administer(world, Place::both, statement);
-        table.change_schema(statement);
+        alter_directly(world, Place::both, table, statement);
     } else if (!world.session.change_schema(table, statement)) {
         return;
     }
@@ -93,9 +107,7 @@ bool can_purge(World& world, const AppTable& table) {
 /// A schema tool still has the source's address.
 void add_column_directly(World& world, Dice& dice, AppTable& table) {
     const auto statement = fmt::format("ALTER TABLE {} ADD note{} text", table.full_name(), dice.between(0, 999'999));
-    const auto place = dice.pick({Place::source, Place::source, Place::both});
-    administer(world, place, statement);
-    table.change_schema(statement);
+    alter_directly(world, dice.pick({Place::source, Place::source, Place::both}), table, statement);
     world.application.cursors.clear();
     await_notice();
 }
