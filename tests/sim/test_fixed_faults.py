@@ -807,6 +807,11 @@ ROUNDS = {
         "proxy_clock_jumps:165257 cancel:586271 complete:181773 node_restarts:506856 link_reset:461793 "
         "complete:997790 bypass:583718 cluster_killed:626191 replica_fault:506519",
     ),
+    "a_rebooted_proxy_dates_its_last_writes_to_its_start": (
+        20000345,
+        "intent_durability cold_table",
+        "create_first:386960 run:112859 proxy_power_loss:194734 proxy_frozen:19015 cluster_killed:860448",
+    ),
 }
 
 

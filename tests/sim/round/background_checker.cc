@@ -133,8 +133,10 @@ void BackgroundChecker::check_scans() {
         return migration.has_job || (migration.is_shadowed() && migration.sync != "in_step");
     };
     const bool has_fault = world_.disturbances.has_fault("source") || world_.disturbances.has_fault("target");
+    // A rebooted proxy knows only the tables, so it dates their last writes to its own start.
+    const bool was_away = world_.has_rebooted_proxy && world_.disturbances.was_proxy_stalled_since(checked_at_);
     const bool is_unsynced = std::exchange(checked_at_, elapsed()) < cold_is_synced_at_;
-    if (is_unsynced && has_fault) cold_is_synced_at_ = elapsed() + kRecent;
+    if (is_unsynced && (has_fault || was_away)) cold_is_synced_at_ = elapsed() + kRecent;
     if (scans_always || is_unsynced || elapsed() < world_.scans_allowed_at + kFollowUp ||
         world_.scans_allowed_at != allowed_at_) {
         may_scan_ = true;
