@@ -29,6 +29,13 @@ ROUNDS = {
         "create_first:905818 proxy_restart:739011 worker:161830 wait:893110 run:173739 run:532497 create:886927 "
         "table_used_early:599911",
     ),
+    "no_remedy_brings_back_an_older_default_ttl": (
+        20000449,
+        "fleet intent_durability uuid_tenants collections conditions cursors client_timestamps concurrent_clients "
+        "logins consistency_levels standby live_config",
+        "standby_begins:761460 guardrail:580083 create_table:730414 default_ttl_changes:759627 "
+        "default_ttl_changes:303111 primary_lost:74945",
+    ),
     "a_pending_grant_is_no_gained_right": (
         370,
         "logins",
