@@ -819,6 +819,12 @@ ROUNDS = {
         "intent_durability cold_table",
         "create_first:386960 run:112859 proxy_power_loss:194734 proxy_frozen:19015 cluster_killed:860448",
     ),
+    "a_lock_that_the_source_may_not_have_synced_counts_as_lost": (
+        20000391,
+        "key_only_tables batches batch_frames ttl_locks",
+        "create_first:974899 rollout:769585 link_outage:354483 cancel:776328 wait:277657 run:314745 "
+        "cluster_killed:363268",
+    ),
 }
 
 

@@ -27,7 +27,7 @@ void Excuses::grant() {
 }
 
 /// No read tells an expired key-only row from one that the source has lost. A repair copies it back if the source may
-/// not have synced it, and Penumbra has lost its list of the last writes.
+/// not have synced it. Penumbra does not record unshadowed writes, so that may be any row of the table.
 void Excuses::grant_unsynced_lock(Partition& partition) {
     constexpr Seconds kSyncedAfter{30};
     if (!world_.features.has(Feature::ttl_locks) || partition.table().columns != Columns::none) return;
@@ -39,8 +39,7 @@ void Excuses::grant_unsynced_lock(Partition& partition) {
     const auto since = shadowed_at_.try_emplace(&partition, elapsed()).first->second;
     const auto killed_at = world_.site(Side::source).killed_at();
     if (killed_at >= since && killed_at < since + kSyncedAfter) unsynced_.insert(&partition);
-    const bool may_lack_list = world_.has_rebooted_proxy || world_.has_lost_disk || world_.features.has(Feature::fleet);
-    if (!may_lack_list || !unsynced_.contains(&partition) || !moved_.contains(&partition)) return;
+    if (!unsynced_.contains(&partition) || !moved_.contains(&partition)) return;
     const auto has_surplus = [&](Side side) {
         return !world_.is_right_on(side, partition) &&
                std::ranges::includes(world_.rows_on(side, partition), partition.certain_rows());
