@@ -36,6 +36,13 @@ ROUNDS = {
         "standby_begins:761460 guardrail:580083 create_table:730414 default_ttl_changes:759627 "
         "default_ttl_changes:303111 primary_lost:74945",
     ),
+    "a_remedy_gives_no_default_ttl_to_a_table_that_was_created_again": (
+        20002280,
+        "replicas distance continuous_verify uuid_tenants key_only_tables views conditions ttls concurrent_clients "
+        "logins spare_nodes small_capacities standby live_config short_lists",
+        "standby_begins:365237 schema_disagrees:105231 schema_disagrees:141555 role_created:241390 "
+        "default_ttl_changes:520269 recreate_table:717815 primary_lost:962374",
+    ),
     "a_pending_grant_is_no_gained_right": (
         370,
         "logins",
