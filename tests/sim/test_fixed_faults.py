@@ -832,6 +832,11 @@ ROUNDS = {
         "create_first:974899 rollout:769585 link_outage:354483 cancel:776328 wait:277657 run:314745 "
         "cluster_killed:363268",
     ),
+    "a_verify_reports_a_lock_that_the_source_may_not_have_synced": (
+        20001866,
+        "distance key_only_tables ttl_locks",
+        "create_first:405825 run:310505 run:985455 cluster_killed:728663",
+    ),
 }
 
 

@@ -38,8 +38,10 @@ void Excuses::grant_unsynced_lock(Partition& partition) {
     }
     const auto since = shadowed_at_.try_emplace(&partition, elapsed()).first->second;
     const auto killed_at = world_.site(Side::source).killed_at();
-    if (killed_at >= since && killed_at < since + kSyncedAfter) unsynced_.insert(&partition);
+    const bool is_new = killed_at >= since && killed_at < since + kSyncedAfter && unsynced_.insert(&partition).second;
     if (!unsynced_.contains(&partition) || !moved_.contains(&partition)) return;
+    // The verify after the restart reports the row as missing, while the model may still tolerate it.
+    if (is_new) world_.may_differ.insert(&partition);
     const auto has_surplus = [&](Side side) {
         return !world_.is_right_on(side, partition) &&
                std::ranges::includes(world_.rows_on(side, partition), partition.certain_rows());
