@@ -34,7 +34,9 @@ def outcome(request: Callable[[], Iterable | None]) -> list[tuple] | str:
     try:
         return [tuple(row) for row in request() or ()]
     except DRIVER_ERRORS as error:
-        causes = error.errors.values() if isinstance(error, NoHostAvailable) and error.errors else [error]
+        # The driver lists only addresses if its control connection has logged in and its pools cannot.
+        by_host = error.errors if isinstance(error, NoHostAvailable) else None
+        causes = by_host.values() if isinstance(by_host, dict) and by_host else [error]
         return ", ".join(sorted({type(cause).__name__ for cause in causes}))
 
 
