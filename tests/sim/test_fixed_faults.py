@@ -837,6 +837,13 @@ ROUNDS = {
         "distance key_only_tables ttl_locks",
         "create_first:405825 run:310505 run:985455 cluster_killed:728663",
     ),
+    "a_deletion_right_after_a_cancel_is_not_mirrored": (
+        20003172,
+        "small_quota intent_durability uuid_tenants prefixes statics shared_tables views reads_over_tenants "
+        "client_timestamps concurrent_clients skewed_clocks",
+        "client_clock_jumps:798273 create_first:991433 delete:152984 create_first:498699 proxy_power_loss:694049 "
+        "run:684663 run:300264 cancel:357975 run:198132 create:906386 run:700788",
+    ),
 }
 
 

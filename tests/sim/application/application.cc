@@ -183,6 +183,8 @@ void Session::begin_write(Partition& partition, Mutation mutation, const Request
             application_.unmirrored_until.try_emplace(&partition, Micros(kEpoch + Seconds(1)).count()).first->second;
         if (mutation.timestamp < until) application_.overtaken.push_back(&partition);
         if (!application_.is_mirrored(partition)) until = std::max(until, mutation.timestamp.value());
+        auto& unchecked = application_.unchecked_until[&partition];
+        unchecked = std::max(unchecked, mutation.timestamp.value());
     }
     partition.begin(std::move(mutation));
 }

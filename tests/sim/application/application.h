@@ -72,6 +72,8 @@ struct Application {
     std::map<const Partition*, std::int64_t> unmirrored_until = {};
     /// These have got a write below that timestamp since the last check.
     std::vector<Partition*> overtaken = {};
+    /// The latest timestamp of the writes since the last check. `is_mirrored` knows only that check's phases.
+    std::map<const Partition*, std::int64_t> unchecked_until = {};
     /// A server has dated a write of these, so the clusters may store different timestamps.
     std::set<const Partition*> with_conditions = {};
     /// These have a Mutation::is_invisible.

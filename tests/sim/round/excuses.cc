@@ -21,6 +21,13 @@ void Excuses::grant() {
         const auto* const owner = world_.owner_of(*partition);
         if (owner && owner->phase != routing::Phase::source_only) world_.excuse(*partition, "skewed_write_after_copy");
     }
+    // A write that followed a cancel in the same step only seemed to be mirrored.
+    for (const auto& [partition, timestamp] : std::exchange(application.unchecked_until, {})) {
+        const auto* const owner = world_.owner_of(*partition);
+        if (owner && owner->phase != routing::Phase::source_only) continue;
+        auto& until = application.unmirrored_until.at(partition);
+        until = std::max(until, timestamp);
+    }
     for (auto* partition : application.with_future_tombstones) world_.excuse(*partition, "future_tombstone");
     for (const auto& migration : world_.view.migrations) grant_named_ttls(migration);
     for (auto* partition : application.tables.partitions()) grant_unsynced_lock(*partition);
