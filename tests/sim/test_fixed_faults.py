@@ -844,6 +844,13 @@ ROUNDS = {
         "client_clock_jumps:798273 create_first:991433 delete:152984 create_first:498699 proxy_power_loss:694049 "
         "run:684663 run:300264 cancel:357975 run:198132 create:906386 run:700788",
     ),
+    "a_drill_may_time_a_batch_out_if_steady_appends_make_a_cluster_distant": (
+        20003014,
+        "replicas small_quota automatic_failover intent_durability key_only_tables conditions batches "
+        "reads_over_tenants concurrent_clients logins consistency_levels batch_frames ttl_locks steady_appends tuning",
+        "create_first:169824 run:128187 complete:96522 complete:678163 failover_drill:9588 run:909984 "
+        "undo_restore:969463 failover_drill:731025",
+    ),
 }
 
 

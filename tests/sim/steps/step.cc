@@ -146,7 +146,7 @@ void fail_over(World& world, Words words) {
     words.insert(words.end(), {"-o", "json"});
     // The new primary refuses reads of a view or an index until it has built it.
     // Requests to a distant cluster may not end within the 300 ms that a drill gives them.
-    if (world.features.has(Feature::views) || world.features.has(Feature::distance)) world.disturbances.mark();
+    if (world.features.has(Feature::views) || world.round_trip > Nanos(0)) world.disturbances.mark();
     const auto result = world.command(words);
     boost::system::error_code malformed;
     const auto answer = boost::json::parse(result.output, malformed);
