@@ -821,6 +821,12 @@ ROUNDS = {
         "proxy_clock_jumps:165257 cancel:586271 complete:181773 node_restarts:506856 link_reset:461793 "
         "complete:997790 bypass:583718 cluster_killed:626191 replica_fault:506519",
     ),
+    "a_copied_lock_ends_only_while_the_proxy_runs": (
+        20003914,
+        "key_only_tables counters reads_over_tenants client_timestamps concurrent_clients ttl_locks",
+        "create_first:571433 create:935648 follow_advice:444415 run:453451 purpose:808069 proxy_power_loss:549729 "
+        "proxy_frozen:622836",
+    ),
     "a_rebooted_proxy_dates_its_last_writes_to_its_start": (
         20000345,
         "intent_durability cold_table",

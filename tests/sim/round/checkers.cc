@@ -66,6 +66,16 @@ bool is_refused_after_cleanup(const World& world, const Violation& violation, co
     return text.find("USING TIMESTAMP") != std::string::npos || (dated && *dated <= *cleaned_at);
 }
 
+/// Whether that cluster has all rows of the other one, and more.
+bool has_only_extra_rows(World& world, Side side, const Partition& partition) {
+    const auto more = world.site(side).cluster().read(partition.select());
+    const auto fewer = world.site(other(side)).cluster().read(partition.select());
+    if (!more || !fewer) return false;
+    const auto& rows = more.value().rows;
+    const auto is_kept = [&](const ResultRow& row) { return std::ranges::find(rows, row) != rows.end(); };
+    return rows.size() > fewer.value().rows.size() && std::ranges::all_of(fewer.value().rows, is_kept);
+}
+
 /// The remaining TTL and the timestamp of the column `n`, by row.
 std::map<int, std::pair<int, std::int64_t>> times_on(Site& site, const Partition& partition) {
     const auto& table = partition.table();
@@ -233,14 +243,18 @@ void Checkers::check_shadows() {
 }
 
 /// No read tells another writer's key-only row from an expired lock. The search for expired rows finds out, and it
-/// requires the proof. So the partition is judged a moment after the proof has returned.
+/// requires the proof and a running proxy. So the partition is judged a moment after these have returned.
 bool Checkers::is_left_to_search(const MigrationView& migration, const Partition& partition) const {
+    constexpr Seconds kSearchTime{5};
+    if (!world_.features.has(Feature::ttl_locks) || partition.table().columns != Columns::none) return false;
     const auto* const before = previous_view_.find(migration.name);
-    if (!world_.features.has(Feature::ttl_locks) || partition.table().columns != Columns::none || !before ||
-        before->sync != "unknown")
+    const bool lacked_proof = before && before->sync == "unknown";
+    const bool lacked_proxy =
+        !world_.deployment.is_fleet() && world_.disturbances.was_proxy_stalled_since(elapsed() - kSearchTime);
+    if (!lacked_proof && !(lacked_proxy && has_only_extra_rows(world_, other(migration.primary()), partition)))
         return false;
     world_.history.count_excuse("left_to_search");
-    std::this_thread::sleep_for(Seconds(5));
+    std::this_thread::sleep_for(kSearchTime);
     return true;
 }
 
