@@ -87,6 +87,12 @@ class Assessment {
             flags += " --in-doubt";
         advise(action, "verify", flags);
     }
+    /// A repair comes first, because it may make the shadow whole. Another one may never do so: rows stay in doubt
+    /// while their resyncs wait for the operator's choice.
+    bool has_loss_after_repair() const {
+        return health_.is_primary_suspect && sync_.divergence.total() > 0 && health_.has_repair_failed &&
+               migration_.verify.outdated.empty();
+    }
     /// A failover to a whole shadow loses nothing. Otherwise the repair comes first, because it saves what it removes.
     void advise_choice() {
         const auto to_shadow = fmt::format(" --to {}", routing::to_string(shadow_));
@@ -261,7 +267,7 @@ void Assessment::choose_next_step() {
     if (facts_.at_risk_listed > 0) return advise("at_risk", "at-risk list");
     if (!next || state_of(shadow_) == ClusterState::retired) return;
     if (rejected() > 0) return advise("rejected", "rejected list");
-    if (health_.divergence.total() > 0 || health_.has_newer_values) return advise_choice();
+    if (health_.divergence.total() > 0 || health_.has_newer_values || has_loss_after_repair()) return advise_choice();
     if (health_.next_job == NextJob::copy) return advise("copy", "copy");
     // The resyncs of a suspect primary wait for its verify.
     const bool needs_proof = routing::waits_for_shadow(phase) || health_.is_primary_suspect;
@@ -291,8 +297,8 @@ void Assessment::report_state() {
     if (rejected() > 0) return say(Severity::trouble, plural(rejected(), "write") + " rejected");
     if (facts_.at_risk_listed > 0)
         return say(Severity::trouble, plural(facts_.at_risk_listed, "write") + " at risk since a failover");
-    if (health_.divergence.total() > 0 && !facts_.job)
-        return say(Severity::trouble, describe(health_.divergence, primary_));
+    if ((health_.divergence.total() > 0 || has_loss_after_repair()) && !facts_.job)
+        return say(Severity::trouble, describe(sync_.divergence, primary_));
     if (health_.has_newer_values && !facts_.job && (sync_.has_only_copy || health_.is_primary_suspect))
         return say(Severity::trouble, fmt::format("values are newer on the {}: the {} may have lost them",
                                                   routing::to_string(shadow_), routing::to_string(primary_)));

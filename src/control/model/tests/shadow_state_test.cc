@@ -356,6 +356,32 @@ TEST(ShadowState, OnlyAnotherDoubtOfTheShadowEndsItsProofAfterALoss) {
     EXPECT_EQ(treatment_of(both.sync, RepairMandate::keep_newer, kTables[0], kToken), Treatment::add);
 }
 
+TEST(ShadowState, LostWritesHaveTwoWaysOutIfARepairLeavesTheShadowInDoubt) {
+    auto migration = proven_and({"b_changed", "source_restarted"});
+    migration.name = "acme";
+    const auto after_verify = [&migration](bool repairs, WallMicros now) {
+        apply(migration, event::VerifyBegan{now, false, true}, now);
+        apply(migration,
+              event::VerifyEnded{.state = VerifyState::differences,
+                                 .differences = 1,
+                                 .repaired = repairs,
+                                 .unequal = table(0) | table(1),
+                                 .divergence = {0, 1, 0}},
+              now + 1);
+        return health_of(migration, {});
+    };
+    EXPECT_EQ(after_verify(false, 90).next_action, "repair");
+
+    const auto health = after_verify(true, 92);
+    EXPECT_FALSE(health.is_whole);
+    EXPECT_TRUE(health.summary.starts_with("the source lacks writes that the target has")) << health.summary;
+    EXPECT_EQ(health.next_command, "penumbra verify acme --discard-newer");
+    EXPECT_EQ(health.other_command, "penumbra failover acme --to target");
+
+    apply(migration, event::TableChanged{"why", table(1)}, 94);
+    EXPECT_NE(health_of(migration, {}).next_action, "discard_newer");
+}
+
 TEST(ShadowState, ALostWitnessPutsEveryRowInDoubt) {
     for (const auto side : routing::kSides) {
         auto state = proven();
