@@ -7,15 +7,19 @@ import { api } from "../src/api/client.ts";
 import { AuditLog } from "../src/components/audit.tsx";
 import { ClusterCard, PendingCard } from "../src/components/cards.tsx";
 import { FleetSection } from "../src/components/fleet.tsx";
+import { Gates } from "../src/components/gates.tsx";
 import { AtRiskSection, HealthCard } from "../src/components/health.tsx";
-import { ProgressByTable } from "../src/components/jobs.tsx";
-import { MigrationButtons } from "../src/components/migration_buttons.tsx";
+import { JobCard, ProgressByTable } from "../src/components/jobs.tsx";
+import { isMainSection, MigrationButtons } from "../src/components/migration_buttons.tsx";
+import { MigrationList } from "../src/components/migration_list.tsx";
 import { fasterCluster } from "../src/components/reads.tsx";
+import { RejectedSection } from "../src/components/rejected.tsx";
 import { RolloutCard } from "../src/components/rollout_card.tsx";
-import { FoldedFailovers, ShadowPanel } from "../src/components/shadows.tsx";
+import { FoldedFailovers, NextMove, ShadowPanel } from "../src/components/shadows.tsx";
 import { outcomeOf } from "../src/dialogs/failover.tsx";
 import { requestOf } from "../src/dialogs/rollout.tsx";
 import { scopeOf } from "../src/dialogs/scope.tsx";
+import { Scope } from "../src/pages/migration.tsx";
 import { away, health, job, migration, overview, rollout, status, troubledFleet } from "./snapshots.js";
 
 const entry = (number, key = "7") =>
@@ -48,12 +52,53 @@ test("a standby says whether it is ready, why not, and since when", () => {
 test("each closed gate of a standby has its own line", () => {
   const obstacles = [{ gate: "schemas_agree", detail: "a column is missing" }, { gate: "users_ready", detail: "billing cannot log in" }];
   const lines = obstacles.map(({ gate, detail }) => `${gate}: ${detail}`);
+  const cells = obstacles.flatMap(({ gate, detail }) => [gate, "closed", detail]);
   const failover = outlook({ verdict: "unknown", detail: `the target is not ready: ${lines.join(". ")}`, ready: false });
   const standby = migration({ phase: "shadow_sync", purpose: "standby", health: health({ next_action: null, failover, obstacles }) });
   for (const element of [panel({ standbys: 1, failover, obstacles }), rendered(MigrationButtons, { migration: standby, isShadowUp: true })]) {
     assert.match(textsOf(element, ".decision p")[0], /The target is not ready:$/);
-    assert.deepEqual(textsOf(element, ".decision li"), lines);
+    assert.deepEqual(textsOf(element, ".decision .gates li > *"), cells);
   }
+  const repairable = { ...standby, health: { ...standby.health, sync: "unknown", next_action: "repair" } };
+  assert.deepEqual(textsOf(rendered(HealthCard, { migration: repairable }), ".gates li > *"), cells);
+});
+
+test("the overview of moves leads to the first one that waits for an operator", () => {
+  const moves = [migration({ name: "busy", health: health({ next_action: "job_watch" }) }), migration()];
+  const next = (...given) => decision(rendered(NextMove, { overview: overview(...given), isMain: true }));
+  assert.deepEqual(next(moves), ["See what acme needs", "copy"]);
+  const standby = status({ serving: { shadows: [{ failover: outlook(), standbys: 1, failed_over: 0 }] } });
+  assert.deepEqual([next([moves[0]]), next(moves, { rollouts: [rollout()] }), next(moves, { status: standby })], [[], [], []]);
+});
+
+test("a section has the main button if its step is due, and no other button is the main one", () => {
+  const due = (failover, more) => migration({ purpose: "standby", health: health({ next_action: "at_risk", failover, ...more }) });
+  assert.deepEqual([due(null), due(sourceDown), due(outlook()), due(sourceDown, { failed_over_at: "x" }), migration()]
+    .map((one) => isMainSection(one, "at_risk")), [true, true, false, false, false]);
+  assert.deepEqual(decision(rendered(AtRiskSection, { migration: due(null), entries: [entry(1)] })), ["Clear the list…", "check these rows first"]);
+  assert.deepEqual(decision(rendered(RejectedSection, { name: "acme", total: 1, entries: [], isMain: true })), ["Retry all", "fix the cause first"]);
+});
+
+test("Resume can be the main button, and Pause cannot", () => {
+  assert.deepEqual([true, false].map((paused) => decision(rendered(JobCard, { job: job({ paused }), isMain: true }))), [["Resume"], []]);
+  assert.deepEqual(["paused", "running"].map((state) => decision(rendered(RolloutCard, { rollout: rollout({ state }), migrations: [], isMain: true }))),
+    [["Resume the rollout"], []]);
+});
+
+test("tenants are quoted, and stay text", () => {
+  const odd = migration({ tenants: ["a, b", "", "O'Neill", "<b>"], tenants_total: 4 });
+  assert.equal(textsOf(rendered(Scope, { migration: odd }), "span")[1], "Tenants: 'a, b', '', 'O''Neill', '<b>'");
+  const list = rendered(MigrationList, { overview: overview([odd, migration({ name: "b", tenants: [""] })]), filter: {}, selection: new Set() });
+  assert.deepEqual(textsOf(list, "tbody small"), ["'a, b' +3", "''"]);
+});
+
+test("a gate's times are readable, but values and commands stay as they are", () => {
+  const iso = "2026-11-22T16:00:00Z";
+  const detail = `the source's copy ended at ${iso}, not for 'O''Neill ${iso}', at=${iso} or \`show ${iso}\``;
+  assert.deepEqual(textsOf(rendered(Gates, { gates: [{ gate: "copied", passed: false, detail }] }), ".quiet"),
+    [`the source's copy ended at 2026-11-22 16:00:00 UTC, not for 'O''Neill ${iso}', at=${iso} or show ${iso}`]);
+  const entries = [{ at: iso, command: "switch", outcome: "refused", error: `rows expire until ${iso}` }];
+  assert.deepEqual(textsOf(rendered(AuditLog, { entries }), "p"), ["rows expire until 2026-11-22 16:00:00 UTC"]);
 });
 
 test("the failover of a move is folded, and has its verdict", () => {

@@ -35,6 +35,12 @@ test("failed requests are a problem, also outside migrations and during a rollou
   assert.equal(headline([rated("trouble")], errors(3, 1)), "Clients of 1 migration got errors in the last minute");
 });
 
+test("states and problems have readable times", () => {
+  const text = "rows expire until 2026-11-22T16:00:00Z";
+  for (const shown of [stateOf(migration({ health: health({ summary: text }) })), headline([], { status: status({ serving: { would_break: [text] } }) })])
+    assert.match(shown, /until 2026-11-22 16:00:00 UTC$/);
+});
+
 test("errors are red only while they go on", () => {
   const severity = (ongoing) => headlineOf(overview([], { errors: { total: 161, migrations: 1, ongoing, worst: [] } })).severity;
   assert.deepEqual([true, false].map(severity), ["down", "trouble"]);

@@ -1,6 +1,6 @@
 import type { AuditEntry, Severity } from "../api/types.js";
 import { ago, dateOf, millis, plural } from "../lib/text.js";
-import { Section } from "./basics.js";
+import { Section, ServerText } from "./basics.js";
 
 const SEVERITIES: Record<AuditEntry["outcome"], Severity> =
   { done: "ok", started: "busy", refused: "trouble", failed: "trouble", interrupted: "trouble" };
@@ -17,7 +17,7 @@ function Entry({ entry }: { entry: AuditEntry }) {
       <div>
         <strong>{command}</strong>{from && to && ` ${from} → ${to}`}: {isStart ? "started" : outcome}{" "}
         <span class="quiet">{notes.join("; ")}</span>
-        {error && <p>{error}</p>}
+        {error && <p><ServerText text={error} /></p>}
       </div>
     </li>
   );

@@ -5,7 +5,7 @@ import { ApiError } from "../api/client.js";
 import type { Phase, Severity } from "../api/types.js";
 import { asError } from "../lib/hooks.js";
 import { links } from "../lib/route.js";
-import { shorten } from "../lib/text.js";
+import { shorten, withReadableTimes } from "../lib/text.js";
 import { useSession } from "../session.js";
 
 /** The text beside a dot must say the same as its colour. */
@@ -23,7 +23,7 @@ export function MigrationLink({ name }: { name: string }) {
 
 /** The server puts commands between backticks. */
 export function ServerText({ text }: { text: string }) {
-  return <>{text.split("`").map((part, at) => (at % 2 === 1 ? <code>{part}</code> : part))}</>;
+  return <>{withReadableTimes(text).split("`").map((part, at) => (at % 2 === 1 ? <code>{part}</code> : part))}</>;
 }
 
 export function ErrorBox({ error }: { error: Error }) {

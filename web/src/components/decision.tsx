@@ -6,6 +6,7 @@ import type { Outlook } from "../api/types.js";
 import { ago, capitalised, dateOf } from "../lib/text.js";
 import type { Verdict } from "../lib/verdicts.js";
 import { Buttons, Dot, ServerText } from "./basics.js";
+import { ObstacleList } from "./gates.js";
 
 /** A viewer sees the verdict alone, so `title` says what it is about. */
 export function Decision({ title, verdict, children }: { title: string; verdict: Verdict; children: ComponentChildren }) {
@@ -13,7 +14,7 @@ export function Decision({ title, verdict, children }: { title: string; verdict:
     <div class="decision" data-severity={verdict.severity} role="group" aria-label={title}>
       <Buttons>{children}</Buttons>
       <p><strong>{title}: <span class="verdict">{verdict.word}</span></strong><ServerText text={verdict.text} /></p>
-      {verdict.obstacles && <ul>{verdict.obstacles.map(({ gate, detail }) => <li><code>{gate}</code>: <ServerText text={detail} /></li>)}</ul>}
+      {verdict.obstacles && <ObstacleList obstacles={verdict.obstacles} />}
     </div>
   );
 }

@@ -1,4 +1,4 @@
-import type { Gate } from "../api/types.js";
+import type { Gate, Obstacles } from "../api/types.js";
 import { plural } from "../lib/text.js";
 import { ServerText } from "./basics.js";
 
@@ -12,6 +12,11 @@ function GateList({ gates }: { gates: Gate[] }) {
       </li>
     ))}</ul>
   );
+}
+
+/** The gates that a failover would pass. */
+export function ObstacleList({ obstacles }: { obstacles: Obstacles }) {
+  return <GateList gates={obstacles.map((one) => ({ ...one, passed: false }))} />;
 }
 
 /** The closed gates are always shown. The open ones are folded. */

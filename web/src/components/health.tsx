@@ -5,8 +5,10 @@ import type { AtRisk, Migration } from "../api/types.js";
 import { ConfirmDialog } from "../dialogs/dialog.js";
 import { ago, count, duration, plural } from "../lib/text.js";
 import { rpoOf, syncOf } from "../lib/wording.js";
-import { Buttons, DialogButton, Section, ServerText, Table } from "./basics.js";
-import { mainStepOf } from "./migration_buttons.js";
+import { DialogButton, Section, ServerText, Table } from "./basics.js";
+import { Decision } from "./decision.js";
+import { ObstacleList } from "./gates.js";
+import { isMainSection, mainStepOf } from "./migration_buttons.js";
 
 const AT_RISK_SHOWN = 50;
 
@@ -24,8 +26,8 @@ export function HealthCard({ migration }: { migration: Migration }) {
       </dl>
       {owed > 0 && <p>The oldest pending write is {duration(oldest_owed_seconds)} old.</p>}
       {health.unknown_reason && <p>The sync state became unknown{health.unknown_since && ` ${ago(health.unknown_since)}`}: {health.unknown_reason}</p>}
-      {mainStepOf(migration) !== "failover" && !health.failed_over_at && health.sync !== "not_copied" && health.obstacles?.map(({ gate, detail }) =>
-        <p>A failover would pass the closed gate {gate}: <ServerText text={detail} /></p>)}
+      {mainStepOf(migration) !== "failover" && !health.failed_over_at && health.sync !== "not_copied" && health.obstacles?.[0] &&
+        <><p>A failover would pass these closed gates:</p><ObstacleList obstacles={health.obstacles} /></>}
       {health.notes?.map((note) => <p>Note: <ServerText text={note} /></p>)}
       {purpose !== "standby" && health.armed && <p>The automatic failover is armed.</p>}
       {health.divergence && (
@@ -52,12 +54,19 @@ export function HealthCard({ migration }: { migration: Migration }) {
   );
 }
 
-export function AtRiskSection({ migration: { name, health }, entries }: { migration: Migration; entries: AtRisk[] }) {
+export function AtRiskSection({ migration, entries }: { migration: Migration; entries: AtRisk[] }) {
+  const { name, health } = migration;
   if (entries.length === 0) return null;
   const clear = async (): Promise<string> => `Dropped ${plural((await api.dropAtRisk(name)).done, "write")} from the at-risk list.`;
   return (
     <Section title="Writes at risk" note={count(health.at_risk_listed)}>
-      <p>A failover could not apply these writes exactly. Check their rows, then clear the list.</p>
+      <Decision title="Next step" verdict={{ severity: "trouble", word: "check these rows first", text: "A failover could not apply these writes exactly." }}>
+        <DialogButton isMain={isMainSection(migration, "at_risk")} dialog={
+          <ConfirmDialog title="Clear the at-risk list" name={name} command={clear}>
+            Penumbra deletes these entries permanently. The clusters do not change.
+          </ConfirmDialog>
+        }>Clear the list</DialogButton>
+      </Decision>
       <Table label="Writes at risk" columns={["Entry", "Cluster", "When", "Table", "Key", "Reason"]}>
         {entries.slice(0, AT_RISK_SHOWN).map((one) => (
           <tr key={one.entry}>
@@ -66,13 +75,6 @@ export function AtRiskSection({ migration: { name, health }, entries }: { migrat
           </tr>
         ))}
       </Table>
-      <Buttons>
-        <DialogButton dialog={
-          <ConfirmDialog title="Clear the at-risk list" name={name} command={clear}>
-            Penumbra deletes these entries permanently. The clusters do not change.
-          </ConfirmDialog>
-        }>Clear the list</DialogButton>
-      </Buttons>
       <p class="quiet">The table has at most {AT_RISK_SHOWN} entries. For all, with their CQL: <code>penumbra at-risk list {name}</code></p>
     </Section>
   );

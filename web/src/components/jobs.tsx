@@ -98,10 +98,11 @@ function PaceForm({ job }: { job: Job }) {
   );
 }
 
-function RunningJob({ job }: { job: Job }) {
+function RunningJob({ job, isMain }: { job: Job; isMain: boolean }) {
   const { isOperator } = useSession();
   const button = (verb: "pause" | "resume" | "stop", done: string) => (
-    <CommandButton command={() => api.commandJob(job.id, verb).then(() => `${done} the ${job.kind} of ${job.migration}.`)}>
+    <CommandButton isMain={isMain && verb === "resume"}
+      command={() => api.commandJob(job.id, verb).then(() => `${done} the ${job.kind} of ${job.migration}.`)}>
       {capitalised(verb)}
     </CommandButton>
   );
@@ -131,8 +132,8 @@ function EndedJob({ job }: { job: Job }) {
   );
 }
 
-export function JobCard({ job }: { job: Job }) {
-  return job.state === "running" ? <RunningJob key={job.id} job={job} /> : <EndedJob job={job} />;
+export function JobCard({ job, isMain }: { job: Job; isMain: boolean }) {
+  return job.state === "running" ? <RunningJob key={job.id} job={job} isMain={isMain} /> : <EndedJob job={job} />;
 }
 
 export function Differences({ job: { result: { samples = [], differences, repaired } } }: { job: Job }) {

@@ -33,6 +33,12 @@ export function mainStepOf({ purpose, phase, health: { next_action: due, failed_
   return purpose === "standby" ? "failover" : null;
 }
 
+/** Whether the main button is in the section of `action`. The way back and a ready standby's failover come first. */
+export function isMainSection(migration: Migration, action: "job_resume" | "rejected" | "at_risk"): boolean {
+  const step = mainStepOf(migration);
+  return migration.health.next_action === action && (step === null || (step === "failover" && !migration.health.failover?.ready));
+}
+
 function decisionOf({ health: { failover, failed_over_at, obstacles } }: Migration, step: MainStep, gates: Gate[] | undefined): [string, Verdict] {
   if (step === "failover" && failover) return ["A failover now", failoverVerdict(failover, obstacles)];
   if (step === "copy" || step === "verify" || step === "repair") return ["Next step", { severity: "busy", word: step, text: JOBS[step] }];

@@ -8,7 +8,7 @@ import { ScopeDialog } from "../dialogs/scope.js";
 import { countOf } from "../lib/findings.js";
 import { PHASES, primaryOf } from "../lib/phases.js";
 import { type Filter, links, queryOf, SEVERITIES } from "../lib/route.js";
-import { count, plural, shorten } from "../lib/text.js";
+import { count, plural, quoted, shorten } from "../lib/text.js";
 import { copied, countOrNone, rpoOf, stateOf, syncOf, verified } from "../lib/wording.js";
 import { useSession } from "../session.js";
 import { CommandButton, DialogButton, Dot, MigrationLink, PhaseBadge, Table } from "./basics.js";
@@ -59,8 +59,8 @@ function Filters({ overview, filter, onFilter }: ListProps) {
 /** The server puts a tenant that the search found first. */
 function tenantsOf({ name, tenants: [first], tenants_total = 0 }: Migration): string {
   if (first === undefined) return "all tenants";
-  if (tenants_total > 1) return `${shorten(first, 22)} +${count(tenants_total - 1)}`;
-  return first === name ? "" : shorten(first, 26);
+  if (tenants_total > 1) return `${quoted(shorten(first, 22))} +${count(tenants_total - 1)}`;
+  return first === name ? "" : quoted(shorten(first, 26));
 }
 
 function Row({ migration, isSelected, onToggle }: { migration: Migration; isSelected: boolean; onToggle: () => void }) {

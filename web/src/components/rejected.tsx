@@ -4,16 +4,26 @@ import { api } from "../api/client.js";
 import type { Rejected, RejectedReport } from "../api/types.js";
 import { ConfirmDialog } from "../dialogs/dialog.js";
 import { ago, count, plural } from "../lib/text.js";
-import { Buttons, CommandButton, DialogButton, Section, Table } from "./basics.js";
+import { CommandButton, DialogButton, Section, Table } from "./basics.js";
+import { Decision } from "./decision.js";
 
 const reported = (verb: string) => ({ done, failed }: RejectedReport): string =>
   `${verb} ${plural(done.length, "write")}.${failed[0] ? ` ${plural(failed.length, "write")} failed: ${failed[0].error}` : ""}`;
 
-export function RejectedSection({ name, total, entries }: { name: string; total: number; entries: Rejected[] }) {
+export function RejectedSection({ name, total, entries, isMain }: { name: string; total: number; entries: Rejected[]; isMain: boolean }) {
   if (total === 0) return null;
   return (
     <Section title="Rejected writes" note={count(total)}>
-      <p>Fix the cause, then retry. If the cluster will never accept a statement, resync: Penumbra then copies its rows from the primary.</p>
+      <Decision title="Next step" verdict={{ severity: "trouble", word: "fix the cause first",
+        text: "If the cluster will never accept a statement, resync: Penumbra then copies its rows from the primary." }}>
+        <CommandButton isMain={isMain} command={() => api.resendRejected(name, "retry").then(reported("Retried"))}>Retry all</CommandButton>
+        <CommandButton command={() => api.resendRejected(name, "resync").then(reported("Resynced"))}>Resync all</CommandButton>
+        <DialogButton dialog={
+          <ConfirmDialog title="Drop all rejected writes" name={name} command={() => api.dropRejected(name).then(reported("Dropped"))}>
+            The cluster never gets these writes. Run a verify with repair afterwards.
+          </ConfirmDialog>
+        }>Drop all</DialogButton>
+      </Decision>
       <Table label="Rejected writes" columns={["Entry", "Cluster", "Written", "Where", "Reason"]}>
         {entries.map((one) => (
           <tr key={one.entry}>
@@ -22,15 +32,6 @@ export function RejectedSection({ name, total, entries }: { name: string; total:
           </tr>
         ))}
       </Table>
-      <Buttons>
-        <CommandButton command={() => api.resendRejected(name, "retry").then(reported("Retried"))}>Retry all</CommandButton>
-        <CommandButton command={() => api.resendRejected(name, "resync").then(reported("Resynced"))}>Resync all</CommandButton>
-        <DialogButton dialog={
-          <ConfirmDialog title="Drop all rejected writes" name={name} command={() => api.dropRejected(name).then(reported("Dropped"))}>
-            The cluster never gets these writes. Run a verify with repair afterwards.
-          </ConfirmDialog>
-        }>Drop all</DialogButton>
-      </Buttons>
       <p class="quiet">For single writes and their CQL: <code>penumbra rejected export {name}</code></p>
     </Section>
   );

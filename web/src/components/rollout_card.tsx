@@ -59,12 +59,12 @@ function Members({ members, moving }: { members: Member[]; moving: Migration[] }
   );
 }
 
-function Controls({ rollout: { id, state } }: { rollout: Rollout }) {
+function Controls({ rollout: { id, state }, isMain }: { rollout: Rollout; isMain: boolean }) {
   const command = (verb: "pause" | "resume" | "cancel") => async () => `Rollout ${id} is ${(await api.commandRollout(id, verb)).state}.`;
   const verb = state === "paused" ? "resume" : "pause";
   return (
     <Buttons>
-      <CommandButton command={command(verb)}>{capitalised(verb)} the rollout</CommandButton>
+      <CommandButton isMain={isMain && verb === "resume"} command={command(verb)}>{capitalised(verb)} the rollout</CommandButton>
       <DialogButton dialog={
         <Dialog title={`Cancel rollout ${id}`} submit={{ label: `Cancel rollout ${id}`, isEnabled: true, command: command("cancel") }}>
           <p>No further step begins. Its migrations stay in their phases, and running jobs continue.</p>
@@ -74,8 +74,8 @@ function Controls({ rollout: { id, state } }: { rollout: Rollout }) {
   );
 }
 
-/** `migrations` are those that the page has loaded. The bar counts the others when they have arrived. */
-export function RolloutCard({ rollout, migrations }: { rollout: Rollout; migrations: Migration[] }) {
+/** `migrations` are those that the page has loaded. The bar counts the others when they have arrived. `isMain` is for Resume. */
+export function RolloutCard({ rollout, migrations, isMain = false }: { rollout: Rollout; migrations: Migration[]; isMain?: boolean }) {
   const { id, state, until, summary, members, migrations_done, migrations_total, waves_done, waves_total } = rollout;
   const severity = severityOf(rollout);
   const moving = isActive(rollout) ? migrations.filter(({ name }) => members.some((one) => one.name === name && one.state === "moving")) : [];
@@ -85,7 +85,7 @@ export function RolloutCard({ rollout, migrations }: { rollout: Rollout; migrati
     <section class="card" data-severity={severity} aria-label={`Rollout ${id}`}>
       <div class="bar">
         <h2><Dot severity={severity} /><a href={links.rollout(id)}>Rollout {id}</a> to {until}: {state}</h2>
-        {isActive(rollout) && <Controls rollout={rollout} />}
+        {isActive(rollout) && <Controls rollout={rollout} isMain={isMain} />}
       </div>
       <progress max={Math.max(migrations_total, 1)} value={done} aria-label={`Rollout ${id}, migrations done`} />
       <p class="split">

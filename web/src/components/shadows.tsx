@@ -1,14 +1,15 @@
-// The overview's panel for a cluster that is a shadow: the failover to it, the way back to it, or its readiness.
+// The overview's panel for a cluster that is a shadow: the failover to it, the way back to it, its readiness, or the next move.
 
 import { api } from "../api/client.js";
 import type { Overview, Shadow, Side } from "../api/types.js";
 import { BulkChangeDialog } from "../dialogs/bulk.js";
 import { FailoverDialog } from "../dialogs/failover.js";
 import { RolloutDialog } from "../dialogs/rollout.js";
+import { isActive } from "../lib/findings.js";
 import { asError } from "../lib/hooks.js";
 import { otherOf } from "../lib/phases.js";
 import { links } from "../lib/route.js";
-import { count, plural, shorten } from "../lib/text.js";
+import { count, plural, shorten, words } from "../lib/text.js";
 import { failoverVerdict, type Verdict, wayBackVerdict } from "../lib/verdicts.js";
 import { useSession } from "../session.js";
 import { DialogButton } from "./basics.js";
@@ -41,6 +42,20 @@ function WayBackButton({ to }: { to: Side }) {
   );
 }
 
+function NeedsButton({ name, isMain }: { name: string; isMain: boolean }) {
+  return <button type="button" class={isMain ? "main" : undefined} onClick={() => location.assign(links.migration(name))}>See what {shorten(name)} needs</button>;
+}
+
+export const hasPanel = (overview: Overview): boolean => overview.status.serving?.shadows?.some((one) => situationOf(overview, one)) ?? false;
+
+/** Leads to the first listed migration that waits for an operator. A shadow's panel and an active rollout come first. */
+export function NextMove({ overview, isMain }: { overview: Overview; isMain: boolean }) {
+  const due = overview.migrations.find(({ health }) => !["wait", "job_watch", "rollout"].includes(health.next_action ?? "wait"));
+  if (!due || hasPanel(overview) || overview.rollouts.some(isActive)) return null;
+  const verdict: Verdict = { severity: "busy", word: words(due.health.next_action ?? ""), text: `\`${due.health.next_command ?? ""}\`` };
+  return <Decision title="Next step" verdict={verdict}><NeedsButton name={due.name} isMain={isMain} /></Decision>;
+}
+
 /** The main button of a standby that is not ready leads to its remedy, and not to a failover. */
 function FailoverDecision({ overview, shadow }: { overview: Overview; shadow: Shadow }) {
   const { failover, failover: { to, ready }, migration } = shadow;
@@ -48,8 +63,7 @@ function FailoverDecision({ overview, shadow }: { overview: Overview; shadow: Sh
   return (
     <Decision title="A failover now" verdict={withShare(failoverVerdict(failover, shadow.obstacles), shadow)}>
       {overview.status.clusters[to].state === "up" && <>
-        {situation === "standby" && !ready &&
-          <button type="button" class="main" onClick={() => location.assign(links.migration(migration))}>See what {shorten(migration)} needs</button>}
+        {situation === "standby" && !ready && <NeedsButton name={migration} isMain />}
         <DialogButton isMain={situation === "outage" || (situation === "standby" && ready)} dialog={<FailoverDialog to={to} />}>
           Fail over all to the {to}
         </DialogButton>

@@ -3,7 +3,7 @@
 import type { Overview, Rollout, Severity } from "../api/types.js";
 import { primaryOf, SIDES } from "./phases.js";
 import { links } from "./route.js";
-import { capitalised, count, plural } from "./text.js";
+import { capitalised, count, plural, withReadableTimes } from "./text.js";
 
 export interface Finding { severity: Severity; text: string; link?: string }
 type Group = Overview["counts"][number];
@@ -53,7 +53,8 @@ export function problemsOf(overview: Overview): Finding[] {
   const unready = shadows.some(({ standbys, failed_over, failover }) => standbys > 0 && failed_over === 0 && !failover.ready);
   if (unready && down === 0 && !overview.rollouts.some(isActive)) add("trouble", "The standby is not ready");
   if (serving?.exposure) add("trouble", capitalised(serving.exposure));
-  if (down === 0 && lost.length === 0 && !unready) for (const line of serving?.would_break ?? []) add("trouble", `If the primary died now: ${line}`);
+  if (down === 0 && lost.length === 0 && !unready)
+    for (const line of serving?.would_break ?? []) add("trouble", `If the primary died now: ${withReadableTimes(line)}`);
   for (const { summary } of fleet?.problems ?? []) add("trouble", `Fleet: ${summary}`);
   for (const { id, state, stage } of currentRollouts(overview)) {
     if (state === "stopped") add("trouble", `Rollout ${id} has stopped`, links.rollout(id));

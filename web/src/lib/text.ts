@@ -32,6 +32,15 @@ export function dateOf(time: string | number, fraction = ""): string {
   return `${new Date(time).toISOString().slice(0, 19).replace("T", " ")}${fraction} UTC`;
 }
 
+/** Rewrites the times in a sentence of the server. Quoted values and commands may be the application's data, and stay. */
+export function withReadableTimes(text: string): string {
+  return text.replace(/`[^`]*`|\B'(?:[^']|'')*'|(?<= )(\d{4}-\d\d-\d\d)T(\d\d:\d\d:\d\d)Z/g,
+    (all, day?: string, time?: string) => (day && time ? `${day} ${time} UTC` : all));
+}
+
+/** As in CQL: 'O''Neill, Inc.' */
+export const quoted = (value: string): string => `'${value.replaceAll("'", "''")}'`;
+
 /** Splits the server's "VALUE written MICROSECONDS expires SECONDS" into the value and its times as dates. */
 export function cellOf(text: string): string[] {
   // A longer number is no date: a client may use any number as a timestamp.

@@ -1,7 +1,7 @@
 // Words for a migration's members. The server decides its health and its next step.
 
 import type { Change, Job, Migration } from "../api/types.js";
-import { count, duration, millis, plural, words } from "./text.js";
+import { count, duration, millis, plural, withReadableTimes, words } from "./text.js";
 
 export const NONE = "–";
 
@@ -34,7 +34,7 @@ export function verified({ verify: { state, differences, finished_at, outdated }
 }
 
 export function stateOf({ health: { summary, next_action } }: Migration): string {
-  return summary || (next_action ? `next: ${words(next_action)}` : NONE);
+  return withReadableTimes(summary) || (next_action ? `next: ${words(next_action)}` : NONE);
 }
 
 export function syncOf({ health: { sync } }: Migration): string {

@@ -9,13 +9,13 @@ import { Readiness } from "../components/decision.js";
 import { Gates } from "../components/gates.js";
 import { AtRiskSection, HealthCard } from "../components/health.js";
 import { Differences, JobCard } from "../components/jobs.js";
-import { mainStepOf, MigrationButtons } from "../components/migration_buttons.js";
+import { isMainSection, mainStepOf, MigrationButtons } from "../components/migration_buttons.js";
 import { ShadowReads } from "../components/reads.js";
 import { RejectedSection } from "../components/rejected.js";
 import { RolloutCard } from "../components/rollout_card.js";
 import { POLL_MS, useLoad } from "../lib/hooks.js";
 import { otherOf, PHASES, primaryOf } from "../lib/phases.js";
-import { listed } from "../lib/text.js";
+import { listed, quoted } from "../lib/text.js";
 import { stateOf } from "../lib/wording.js";
 import { useSession } from "../session.js";
 
@@ -28,12 +28,12 @@ function Steps({ phase }: { phase: Phase }) {
   );
 }
 
-function Scope({ migration: { phase, purpose, tenants, tenants_total, tables } }: { migration: Migration }) {
+export function Scope({ migration: { phase, purpose, tenants, tenants_total, tables } }: { migration: Migration }) {
   return (
     <p class="scope">
       {purpose === "standby" && <span>Standby in <PhaseBadge phase={phase} /></span>}
       <span>The {primaryOf(phase)} is the primary.</span>
-      <span>Tenants: {tenants.length === 0 ? "all" : listed(tenants, 5, tenants_total)}</span>
+      <span>Tenants: {tenants.length === 0 ? "all" : listed(tenants.map(quoted), 5, tenants_total)}</span>
       <span>Tables: {tables.allow.join(", ")}{tables.deny.length > 0 && ` except ${tables.deny.join(", ")}`}</span>
     </p>
   );
@@ -98,11 +98,11 @@ function Details({ overview, migration }: { overview: Overview; migration: Migra
     {error && <ErrorBox error={error} />}
     <HealthCard migration={migration} />
     <AtRiskSection migration={migration} entries={atRisk?.at_risk ?? []} />
-    <RejectedSection name={name} total={rejected?.total ?? 0} entries={rejected?.set_aside ?? []} />
+    <RejectedSection name={name} total={rejected?.total ?? 0} entries={rejected?.set_aside ?? []} isMain={isMainSection(migration, "rejected")} />
     {isIncident && charts}
     {lastJob.data && <Differences job={lastJob.data} />}
     {rollout && <RolloutCard rollout={rollout} migrations={[migration]} />}
-    {lastJob.data && <JobCard job={lastJob.data} />}
+    {lastJob.data && <JobCard job={lastJob.data} isMain={isMainSection(migration, "job_resume")} />}
     {gates && <Section title={`Gates to ${goal ?? ""}`}><Gates gates={gates} /></Section>}
     {!isIncident && charts}
     <ShadowReads migration={migration} />

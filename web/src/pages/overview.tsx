@@ -9,7 +9,7 @@ import { FleetSection } from "../components/fleet.js";
 import { STALE } from "../components/header.js";
 import { type ListProps, MigrationList } from "../components/migration_list.js";
 import { RolloutCard } from "../components/rollout_card.js";
-import { FoldedFailovers, ShadowPanel } from "../components/shadows.js";
+import { FoldedFailovers, hasPanel, NextMove, ShadowPanel } from "../components/shadows.js";
 import { countOf, currentRollouts, type Finding, hasJustFailedOver, headlineOf, problemsOf } from "../lib/findings.js";
 import { primaryOf, shadowOf, SIDES } from "../lib/phases.js";
 
@@ -34,12 +34,15 @@ export function OverviewPage({ isLive, ...list }: ListProps & { isLive: boolean 
   const { status } = overview;
   const hasFleetProblems = Boolean(status.fleet?.problems.length);
   const areErrorsExplained = hasJustFailedOver(overview) || countOf(overview, ({ severity }) => severity === "down") > 0;
+  // A selection and a shadow's panel have their own main buttons.
+  const isMain = list.selection.size === 0 && !hasPanel(overview);
   const rest = status.default_phase;
   const restIs = status.rest_migration ? `are in the migration ${status.rest_migration}`
     : shadowOf(rest) ? `are in ${rest}` : `use only the ${primaryOf(rest)}`;
   return <>
     <Headline overview={overview} isLive={isLive} />
     {isLive && status.serving?.shadows?.map((one) => <ShadowPanel key={one.failover.to} overview={overview} shadow={one} />)}
+    {isLive && <NextMove overview={overview} isMain={isMain} />}
     {isLive && <FoldedFailovers overview={overview} />}
     <div class="cards">
       {SIDES.map((side) => <ClusterCard side={side} cluster={status.clusters[side]} />)}
@@ -47,7 +50,7 @@ export function OverviewPage({ isLive, ...list }: ListProps & { isLive: boolean 
       {countOf(overview) > 1 && <PhasesCard overview={overview} />}
     </div>
     {hasFleetProblems && <FleetSection fleet={status.fleet} />}
-    {currentRollouts(overview).map((one) => <RolloutCard key={one.id} rollout={one} migrations={overview.migrations} />)}
+    {currentRollouts(overview).map((one) => <RolloutCard key={one.id} rollout={one} migrations={overview.migrations} isMain={isMain} />)}
     <Charts titles={["Requests per second", "Errors per second", "Pending writes", "p99, ms"]} />
     {!areErrorsExplained && <ErrorsByMigration errors={overview.errors} />}
     <MigrationList {...list} />

@@ -27,7 +27,7 @@ export function RolloutsPage({ migrations }: { migrations: Migration[] }) {
   return <>
     <div class="bar headline"><h1>Rollouts</h1></div>
     {error && <ErrorBox error={error} />}
-    {rollouts.filter(isActive).map((one) => <RolloutCard key={one.id} rollout={one} migrations={migrations} />)}
+    {rollouts.filter(isActive).map((one) => <RolloutCard key={one.id} rollout={one} migrations={migrations} isMain />)}
     {rollouts.length > 0 && (
       <Table label="Rollouts" columns={["Rollout", "State", "Goal", "#Migrations done", "Started", "By", "Summary"]}>
         {rollouts.map((one) => (
@@ -114,7 +114,7 @@ export function RolloutPage({ id, migrations }: { id: number; migrations: Migrat
         {rollout.soak_ms > 0 && ` Each wave soaks for ${duration(rollout.soak_ms / 1000)}.`}
         {isActive(rollout) && " The rollout continues if you close this page."}
       </p>
-      <RolloutCard rollout={rollout} migrations={migrations} />
+      <RolloutCard rollout={rollout} migrations={migrations} isMain />
       {typeof job === "number" && <JobOfWave id={job} />}
       {plan.data?.waves && <Waves rollout={rollout} waves={plan.data.waves} />}
       {rollout.events.length > 0 && (

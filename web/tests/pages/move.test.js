@@ -83,7 +83,7 @@ test("a migration is made, edited and deleted", async (t) => {
   await browser.text(/It moves 1 table/);
   await browser.press("Create");
   await browser.follow("made-here");
-  await browser.text(/<img src=x onerror=alert\(1\)>, second, Inc\./);
+  await browser.text(/'<img src=x onerror=alert\(1\)>', 'second, Inc\.'/);
   assert.equal(browser.document.querySelector("main img"), null);
 
   await browser.press("Edit…");
@@ -92,7 +92,7 @@ test("a migration is made, edited and deleted", async (t) => {
   await browser.fill("Tenants, one on each line (empty: all rows)", "second");
   await browser.press("Preview");
   await browser.press("Save");
-  await browser.text("Tenants: second");
+  await browser.text("Tenants: 'second'");
 
   await browser.press("Delete…");
   await browser.confirm("made-here", "Delete made-here");
