@@ -857,6 +857,13 @@ ROUNDS = {
         "create_first:169824 run:128187 complete:96522 complete:678163 failover_drill:9588 run:909984 "
         "undo_restore:969463 failover_drill:731025",
     ),
+    "the_operator_creates_two_missing_tables_whose_waits_add_up": (
+        20004776,
+        "small_quota key_only_tables statics ttls batches cursors reads_over_tenants client_timestamps batch_frames "
+        "small_capacities renamed_keyspaces",
+        "create_first:34699 create:156940 run:586956 drop_where_unused:646749 state_backup:717389 link_reset:782670 "
+        "proxy_restart:325373 drop_where_unused:753381 state_backup:936623",
+    ),
 }
 
 

@@ -17,6 +17,8 @@ namespace {
 
 /// A resync waits 150 s for a table that the shadow lacks, and is then rejected.
 constexpr Seconds kLongestReplay{240};
+/// Resyncs wait for spilled statements, so the wait for a second table may begin only when the first one has ended.
+constexpr Seconds kLongestWaitForTable{180};
 /// A standby meets each event of a cluster's life this many times as often as a move does.
 constexpr int kStandbyFactor = 4;
 
@@ -224,7 +226,9 @@ void Round::await_replay() {
         // The resyncs of rows that a primary has lost wait for the operator's choice.
         for (const auto& one : std::vector(world_.view.migrations)) {
             const bool awaits_choice = one.is_primary_suspect && one.sync == "unknown" && !one.has_job;
-            if (awaits_choice && elapsed() > began + Seconds(60) && !one.next_command.empty())
+            const bool awaits_table = one.next_command == "penumbra schema copy" && world_.view.rejected > 0 &&
+                                      elapsed() > began + kLongestWaitForTable;
+            if (awaits_table || (awaits_choice && elapsed() > began + Seconds(60) && !one.next_command.empty()))
                 follow_advice(world_, one);
         }
         std::this_thread::sleep_for(pause);
