@@ -20,10 +20,12 @@ const GateResult* closed_gate(const ChangeReport& report) {
 
 /// The job that is due before the next change. A shadow in shadow_sync is a standby, so that goal requires proof.
 std::optional<JobKind> job_before(const GateResult* gate, const Health& health, bool needs_proof, bool is_preloaded) {
+    // An incomplete sample closes in_step without a doubt, and no verify opens it.
+    const bool is_proven = health.is_verified && health.is_whole;
     const bool is_about_rows =
-        gate != nullptr &&
-        (gate->gate == MoveGate::copied || gate->gate == MoveGate::verified || gate->gate == MoveGate::in_step ||
-         (gate->gate == MoveGate::journal_drained && health.is_primary_suspect));
+        gate != nullptr && (gate->gate == MoveGate::copied || gate->gate == MoveGate::verified ||
+                            (gate->gate == MoveGate::in_step && !is_proven) ||
+                            (gate->gate == MoveGate::journal_drained && health.is_primary_suspect));
     if (!is_about_rows && !(needs_proof && (health.is_in_doubt || health.next_job == NextJob::repair)))
         return std::nullopt;
     return gate != nullptr && gate->gate == MoveGate::copied && !is_preloaded ? JobKind::copy : JobKind::verify;

@@ -43,6 +43,19 @@ constexpr std::size_t kMostRowsOfPartition = 16;
 /// The gaps that the points of several samples leave are up to 1.9 times as wide as even ones.
 constexpr double kSpreadRangePoints = 190;
 
+/// Whether both clusters lose the table soon. A server refuses reads of a table before it reports the DROP.
+Task<bool> is_being_dropped(const SampleContext* context, SampleReads* reads, Extent::TableName name) {
+    const auto is_gone = [&] {
+        return std::ranges::all_of(routing::kSides, [&](routing::Side side) {
+            const auto schema = context->clusters.of(side).schema();
+            return schema && schema->table(name.first, name.second) == nullptr;
+        });
+    };
+    const auto by = Deadline::in(Shard::here().clock(), reads->options.request_timeout);
+    const bool has_gone = co_await context->evidence.clusters_changed->wait_until(by, is_gone, &reads->stop);
+    co_return has_gone;
+}
+
 }  // namespace
 
 Sampler::Sampler(SampleContext context, SamplerOptions options)
@@ -170,6 +183,11 @@ Task<Status> Sampler::sample_next_tables(SamplePass* pass, Tables* left) {
         const auto memory = known;
         TableSample sample(context_, *pass, std::move(shape).value());
         const auto sampled = co_await sample.run(memory.get());
+        // An incomplete sample closes a gate, but a dropped table has no rows to lose.
+        if (!sampled && !pass->reads.is_paced && classify(sampled.error()) != Failure::passing) {
+            const bool is_dropped = co_await is_being_dropped(&context_, &pass->reads, name);
+            if (is_dropped) continue;
+        }
         if (all && !sampled) all = fail(sampled.error().in(name.first + "." + name.second));
     }
     co_return all;

@@ -478,6 +478,33 @@ TEST(Sample, AFailoverSaysThatItsSampleIsIncomplete) {
     });
 }
 
+TEST(Sample, ATableThatAClientDropsDuringTheSampleClosesNoGate) {
+    Scenario::play({}, [](Scenario& scenario) {
+        // The sample lists these partitions with several requests, and the DROP follows the first.
+        Stock stock(scenario, 40);
+        stock.prove();
+        stock.target().cluster().delay_reads_with("DISTINCT", Seconds(1));
+        const std::jthread client([&] {
+            std::this_thread::sleep_for(Millis(500));
+            stock.target().cluster().delay_reads_with("", Nanos(0));
+            EXPECT_TRUE(Client(scenario.deployment().contact_points()).execute({"DROP TABLE shop.stock"}).has_value());
+        });
+        EXPECT_TRUE(stock.switches());
+    });
+}
+
+TEST(Sample, AnIncompleteSampleCostsARolloutNoVerify) {
+    Scenario::play({}, [](Scenario& scenario) {
+        Stock stock(scenario, 10);
+        stock.prove();
+        const auto last_job = JobView::last_id(scenario.deployment());
+        stock.target().cluster().refuse_statements_with("DISTINCT");
+        const auto result = scenario.world().command({"run", "acme"});
+        EXPECT_THAT(result.output + result.errors, HasSubstr("incomplete"));
+        EXPECT_EQ(JobView::last_id(scenario.deployment()), last_job);
+    });
+}
+
 TEST(Sample, AShadowReadHasItsRowsComparedAndResynced) {
     Scenario::play({}, [](Scenario& scenario) {
         Stock stock(scenario, 10);
