@@ -131,6 +131,25 @@ TEST(Timestamps, AQuickMoveRefusesNoWriteOfASlowClock) {
     });
 }
 
+TEST(Timestamps, AResyncDuringTheSwitchRefusesNoWriteOfASlowClock) {
+    // Some of the removals arrive between the gates and the hold.
+    for (Millis delay(0); delay < Seconds(3); delay += Millis(250)) {
+        Scenario::play({"distance"}, [delay](Scenario& scenario) {
+            create_docs(scenario);
+            ASSERT_TRUE(update_doc(scenario, "s = {1, 2}", Seconds(0)));
+            scenario.begin("acme", Phase::shadow_sync);
+            std::jthread remover([&scenario, delay] {
+                std::this_thread::sleep_for(delay);
+                EXPECT_TRUE(update_doc(scenario, "s = s - {1}", Seconds(25)));
+            });
+            succeed(scenario.world(), {"run", "acme"});
+            remover.join();
+            EXPECT_TRUE(update_doc(scenario, "v = 1", Seconds(25))) << delay.count();
+            EXPECT_EQ(doc_on(scenario, Side::target), doc_on(scenario, Side::source));
+        });
+    }
+}
+
 TEST(Timestamps, AFailedWriteHidesNoWriteAfterASwitch) {
     Scenario::play({}, [](Scenario& scenario) {
         stand_by_with_docs(scenario);
