@@ -21,7 +21,7 @@ const GateResult* closed_gate(const ChangeReport& report) {
 /// The job that is due before the next change. A shadow in shadow_sync is a standby, so that goal requires proof.
 std::optional<JobKind> job_before(const GateResult* gate, const Health& health, bool needs_proof, bool is_preloaded) {
     // An incomplete sample closes in_step without a doubt, and no verify opens it.
-    const bool is_proven = health.is_verified && health.is_whole;
+    const bool is_proven = health.is_verified && health.is_whole && !health.is_in_doubt;
     const bool is_about_rows =
         gate != nullptr && (gate->gate == MoveGate::copied || gate->gate == MoveGate::verified ||
                             (gate->gate == MoveGate::in_step && !is_proven) ||
