@@ -1,4 +1,4 @@
-"""The lint, the header check and the layer check fail when they should."""
+"""The lint, the header check and the layer check fail when they should. The lint can run beside the tests."""
 
 import os
 import shutil
@@ -80,3 +80,17 @@ def test_folders_are_layers(tmp_path, folders, error):
     done = run(ROOT / "tools/check-layers", tmp_path, "--module", "sync", "--folders", folders)
     assert done.returncode == bool(error)
     assert error in done.stderr
+
+
+def test_two_callers_at_once_install_the_packages_once(tmp_path):
+    shutil.copy(ROOT / "web/install", tmp_path)
+    (tmp_path / "package-lock.json").touch()
+    os.utime(tmp_path / "package-lock.json", (0, 0))
+    # This npm takes a second, so that the other caller arrives while it runs.
+    (tmp_path / "npm").write_text("#!/bin/sh\necho $1 >>calls\nsleep 1\n"
+                                  "mkdir -p node_modules\ntouch node_modules/.package-lock.json\n")
+    (tmp_path / "npm").chmod(0o755)
+    environment = os.environ | {"PATH": f"{tmp_path}:{os.environ['PATH']}"}
+    callers = [subprocess.Popen([tmp_path / "install"], env=environment) for _ in range(2)]
+    assert [caller.wait() for caller in callers] == [0, 0]
+    assert (tmp_path / "calls").read_text() == "ci\n"

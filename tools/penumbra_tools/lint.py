@@ -115,7 +115,8 @@ def check(chosen: Chosen, fix: bool) -> bool:
                                    "--scripts-are-modules", *typed])
     for project in sorted({_typescript_project(file) for file in chosen.typescript}):
         files = [file for file in chosen.typescript if _typescript_project(file) == project]
-        clean &= _run("npm ci", ["npm", "ci", "--no-audit", "--no-fund"], project)
+        clean &= _run("installing the packages", [project / "install"], project)
+        clean &= _run("generating the types", ["npm", "run", "types"], project)
         clean &= _run("eslint", ["npx", "--no-install", "eslint", *(["--fix"] if fix else []), *files], project)
         clean &= _run("tsc", ["npx", "--no-install", "tsc", "--noEmit"], project)
     if chosen.cpp:
