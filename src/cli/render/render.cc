@@ -297,7 +297,7 @@ std::string render_migration(const json::value& migration, const Glyphs& glyphs,
     if (terminal.colours && severity_of(migration) == Severity::down) table.make_last_red();
     table.add({"phase", fmt::format("{}, epoch {}", text(migration, "phase"), text(migration, "epoch"))});
     if (find(migration, "purpose")) table.add({"purpose", text(migration, "purpose")});
-    table.add({"tenants", joined_texts(migration, "tenants", truth(migration, "rest") ? "all the rest" : "all")});
+    table.add({"tenants", joined_values(migration, "tenants", truth(migration, "rest") ? "all the rest" : "all")});
     const auto denied = joined_texts(migration, "tables/deny", "");
     table.add(
         {"tables", joined_texts(migration, "tables/allow", "*.*") + (denied.empty() ? "" : " without " + denied)});

@@ -102,7 +102,7 @@ HtmlRows summary_rows(const json::value& report) {
                   {"Time", fmt::format("{} to {}", text(report, "started_at"), text(report, "finished_at"))},
                   {"Build", "penumbra " + text(report, "build")},
                   {"Phase", text(report, "scope/phase")},
-                  {"Tenants", joined_texts(report, "scope/tenants", "all")},
+                  {"Tenants", joined_values(report, "scope/tenants", "all")},
                   {"Tables", joined_texts(report, "scope/tables/allow", "all")},
                   {"Excluded tables", joined_texts(report, "scope/tables/deny", "none")},
                   {"Partitions compared", text(report, "sample_percent") + " %"},

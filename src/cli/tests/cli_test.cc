@@ -169,7 +169,7 @@ TEST(Cli, MigrationShowEndsWithWhatToTypeNext) {
     EXPECT_EQ(ran.out,
               "migration       acme\n"
               "phase           shadow_async, epoch 7\n"
-              "tenants         5f0c2a52-6c0e-4a1c-9d41-0c6f1d2b7a10\n"
+              "tenants         '5f0c2a52-6c0e-4a1c-9d41-0c6f1d2b7a10'\n"
               "tables          *.*\n"
               "created         2026-11-22 17:00:00 UTC\n"
               "shadowed since  2026-11-22 17:01:00 UTC\n"

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cmath>
 
+#include <boost/algorithm/string/replace.hpp>
 #include <fmt/format.h>
 
 #include "base/utf8.h"
@@ -85,6 +86,15 @@ std::string text_or_empty(const json::value& in, std::string_view at) {
 std::string joined_texts(const json::value& in, std::string_view at, std::string_view if_empty) {
     std::string out;
     for (const auto& one : list(in, at)) out += (out.empty() ? "" : ", ") + text(one, "");
+    return out.empty() ? std::string(if_empty) : out;
+}
+
+std::string joined_values(const json::value& in, std::string_view at, std::string_view if_empty) {
+    std::string out;
+    for (const auto& one : list(in, at)) {
+        const auto value = one.is_string() ? printable(one.get_string()) : text(one, "");
+        out += fmt::format("{}'{}'", out.empty() ? "" : ", ", boost::replace_all_copy(value, "'", "''"));
+    }
     return out.empty() ? std::string(if_empty) : out;
 }
 

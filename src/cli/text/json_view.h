@@ -18,6 +18,8 @@ std::string text(const boost::json::value& in, std::string_view at);
 std::string text_or_empty(const boost::json::value& in, std::string_view at);
 /// The texts of a list, separated by commas.
 std::string joined_texts(const boost::json::value& in, std::string_view at, std::string_view if_empty);
+/// The same for the application's values. Each is quoted as in CQL, because it may contain a comma or equal `if_empty`.
+std::string joined_values(const boost::json::value& in, std::string_view at, std::string_view if_empty);
 boost::json::value member_or_null(const boost::json::value& in, std::string_view at);
 double number(const boost::json::value& in, std::string_view at);
 std::uint64_t count(const boost::json::value& in, std::string_view at);

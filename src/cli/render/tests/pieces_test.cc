@@ -75,6 +75,12 @@ TEST(JsonView, TheServersTimesAreReadableAndTheApplicationsStay) {
     EXPECT_EQ(text(value, "key"), "id='at 2027-01-02T17:09:30Z'");
 }
 
+TEST(JsonView, EachValueOfAListIsQuoted) {
+    const auto value = boost::json::parse(R"({"tenants": ["all", "a, b", "it's", "", "on 2027-01-02T17:09:30Z"]})");
+    EXPECT_EQ(joined_values(value, "tenants", "all"), "'all', 'a, b', 'it''s', '', 'on 2027-01-02T17:09:30Z'");
+    EXPECT_EQ(joined_values(value, "others", "all"), "all");
+}
+
 TEST(JsonView, ControlCharactersAreWrittenOut) {
     EXPECT_EQ(printable("a\x1b[2J\n\x7f\xc2\x9bz é"), "a\\x1b[2J\\x0a\\x7f\\x9bz é");
 }

@@ -197,7 +197,7 @@ TEST(Top, LooksAtOneMigrationAndAtJobs) {
     TopView view;
     type(view, some, "\x1b[B\r");
     EXPECT_THAT(joined(shown(some, view)),
-                AllOf(HasSubstr("copying: copy, 1 min 1 s left"), HasSubstr("copying-1, copying-2"),
+                AllOf(HasSubstr("copying: copy, 1 min 1 s left"), HasSubstr("'copying-1', 'copying-2'"),
                       HasSubstr("penumbra job watch copying")));
     type(view, some, "\t");
     EXPECT_THAT(joined(shown(some, view)), HasSubstr("  7  copying    copy"));
