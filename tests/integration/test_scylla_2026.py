@@ -596,7 +596,8 @@ def test_collections_are_copied_by_the_page(source, target, keyspace, scylla, pe
         insert = f"INSERT INTO {keyspace}.{name} (system_domain_id, k, s) VALUES (?, 1, ?) USING TIMESTAMP {LAST_YEAR}"
         rows = [(uuid.UUID(int=n), [n, 1000 + n, 2000 + n]) for n in range(600)]
         execute_concurrent_with_args(behind, behind.prepare(insert), rows)
-    process = penumbra(f"--probe-ttls={probes}", source=shown, target=source)
+    # A table's splits are small until its first one ends. With several at once, timing decides how many those are.
+    process = penumbra(f"--probe-ttls={probes}", "--copy.parallelism=1", source=shown, target=source)
     process.cli("schema", "copy")
     process.cli("migration", "create", "acme", "--table", f"{keyspace}.*")
     process.cli("switch", "acme", "--to", "shadow_async")
