@@ -214,6 +214,8 @@ MakeMover sync_movers(std::vector<MoverShard> shards, sync::LiveTraffic& traffic
         if (is_cleanup) scan.lessor = nullptr;
         const bool is_resumed = !order.checkpoint->tables().empty();
         if (!is_cleanup) note_origin(order, options);
+        const auto copied =
+            options.evidence.observations->copied_side(order.migration.id, order.migration.shadow_since.value_or(0));
         switch (order.kind) {
             case JobKind::copy:
                 options.owes_resync = [&owed, shadow = routing::other(primary),
@@ -224,6 +226,7 @@ MakeMover sync_movers(std::vector<MoverShard> shards, sync::LiveTraffic& traffic
                     return has_journal_gaps(owed, scope, shadow);
                 };
                 if (!is_resumed) pair.unknown_timestamp = begin_guesses(order.migration, options.evidence);
+                if (!INJECT("control.copy_unlisted_guess")) options.copied_side = copied;
                 if (options.is_preloaded) scan.lessor = nullptr;  // A member would not know.
                 return std::make_unique<MoverOf<sync::Copy>>(std::move(pair), std::move(options), std::move(scan));
             case JobKind::cleanup:
@@ -253,9 +256,6 @@ MakeMover sync_movers(std::vector<MoverShard> shards, sync::LiveTraffic& traffic
                 const bool has_only_copy = sync.has_only_copy || sync.is_primary_suspect();
                 using enum sync::WorkOptions::Expiry;
                 verify.work.expiry = has_only_copy ? on_primary : anywhere;
-                const auto& observations = *verify.work.evidence.observations;
-                const auto copied =
-                    observations.copied_side(order.migration.id, order.migration.shadow_since.value_or(0));
                 if (!sync.is_unconfirmed && (copied != primary || !may_have_lost_originals(order.migration)))
                     verify.work.copied_side = copied;
                 // The search lists only the copied side, and must not take a row's only copy for an expired one.

@@ -116,6 +116,7 @@ Task<Result<CopiedPage>> copy_page(SplitRun* run, SplitReader* reader) {
 /// A Work of its own keeps these rows out of the copy's counts.
 Task<Status> compare_again(SplitRun* run) {
     Work work(run->work.pair, run->work.options, run->work.stop);
+    work.options.copied_side.reset();  // A copy does not see pending writes, so it must end no row.
     Reconciler reconciler(work, kCopyTolerance, Fix::repair);
     SplitRun again(work, run->split);
     const auto examiner = examiner_of(reconciler, run->split.shape);

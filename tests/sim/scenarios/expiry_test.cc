@@ -381,6 +381,17 @@ TEST(Expiry, LocksPastTheCapacityEndToo) {
     });
 }
 
+// A new leader lacks the keys too, until the shadow is proven.
+TEST(Expiry, ACopyAfterTheSwitchKeepsTheTtlsOfUnlistedLocks) {
+    Scenario::play({}, [](Scenario& scenario) {
+        restart_with(scenario, {.key_only_rows = 1});
+        move_locks(scenario, 5, 5);
+        show_ttl(scenario);
+        succeed(scenario.world(), {"copy", "acme"});
+        await_rows(scenario, 5, kLockTtl);
+    });
+}
+
 TEST(Expiry, CompleteWaitsForLocksWhoseObservationDoesNotFit) {
     Scenario::play({}, [](Scenario& scenario) {
         set_capacities({.observations_per_kind = 0});
