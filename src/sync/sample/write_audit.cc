@@ -1,10 +1,12 @@
 #include "sync/sample/write_audit.h"
 
 #include <algorithm>
+#include <array>
 
 #include <fmt/format.h>
 
 #include "cql/types/token.h"
+#include "sync/io/truncation.h"
 #include "sync/reconcile/row_comparer.h"
 #include "sync/sample/confirmer.h"
 
@@ -78,6 +80,23 @@ Task<Result<std::string>> keep_blamed(RowComparer* comparer, ShapePtr shape, Wri
     co_return example;
 }
 
+/// Whether a TRUNCATE on either cluster may have removed the write.
+Task<Result<bool>> may_be_truncated(Work* work, const WriteSample* sample) {
+    // The write is older than its sample, and the node has its own clock.
+    const auto age = Shard::here().now() - sample->taken_at + Confirmer::kTolerance;
+    const auto since = work->wall_micros() / 1000 - std::chrono::duration_cast<Millis>(age).count();
+    const std::array<Requester*, 2> sides{&work->to, &work->from};
+    for (auto* const side : sides) {
+        const SelectOnNode select = [side](std::string text, std::vector<cql::Cell> values) {
+            return side->read(std::move(text), std::move(values), {}, 0, cql::Consistency::one);
+        };
+        auto asking = last_truncation(select, side->session().is_scylla(), sample->row.keyspace, sample->row.table);
+        AWAIT_VALUE(const auto millis, std::move(asking));
+        if (millis && *millis >= since) co_return true;
+    }
+    co_return false;
+}
+
 }  // namespace
 
 void WriteAudit::start() {
@@ -133,6 +152,12 @@ Task<Result<std::string>> WriteAudit::compare(WriteSample* sample) {
     for (const auto& row : *rows) keys.push_back(row.key);
     AWAIT_VALUE(const auto confirmed, confirmer.confirm(shape, std::move(keys)));
     if (confirmed.differences == 0) co_return std::string();
+    // A TRUNCATE hides a write as a tombstone does.
+    if (!sample->may_be_hidden) {
+        const auto truncated = co_await may_be_truncated(&confirmer.work(), sample);
+        if (!truncated) log_.debug("cannot tell whether a TRUNCATE removed a write", {kv("error", truncated.error())});
+        sample->may_be_hidden = truncated && truncated.value();
+    }
     auto last = co_await keep_blamed(&comparer, shape, sample, rows);
     if (!options_.whole_scope(sample->scope)) co_return fail(Errc::cancelled, "the shadow is no longer verified");
     co_return last;
@@ -153,8 +178,9 @@ Task<Status> WriteAudit::judge_read(const WriteSample* sample) {
 Task<void> WriteAudit::report(const WriteSample* sample, std::string example) {
     const auto table = sample->row.keyspace + "." + sample->row.table;
     if (sample->may_be_hidden) {
-        log_.warn("a write differs between the clusters because of a client's clock; Penumbra resyncs its row",
-                  {kv("table", table), kv("statement", sample->statement)});
+        log_.warn(
+            "a write differs between the clusters because of a client's clock or a TRUNCATE; Penumbra resyncs its row",
+            {kv("table", table), kv("statement", sample->statement)});
     } else {
         options_.samples->mark_differing(sample->shape);
         log_.warn("the clusters store different rows for a statement; Penumbra resyncs its writes from now on",

@@ -15,11 +15,36 @@ class WriteAuditTest : public ::testing::Test {
         auto schema = std::make_shared<cql::Schema>();
         schema->add_table(testing::FakeTable::shape()->table());
         for (auto* session : {&source, &target}) session->schema_now = [schema] { return schema; };
-        source.answer = [this](const auto& asked) { return on_source.answer(asked); };
-        target.answer = [this](const auto& asked) { return on_target.answer(asked); };
+        source.answer = [this](const auto& asked) { return answer(on_source, source_truncated, asked); };
+        target.answer = [this](const auto& asked) { return answer(on_target, target_truncated, asked); };
         on_source.row(7, 5) = {.size = 3, .written = 20};
         sample.row.clustering = {cql::encode_int(5)};
         sample.timestamp = 20;
+    }
+
+    /// `truncated` is the time since the last TRUNCATE. Without it the node refuses to tell.
+    static Result<cql::Rows> answer(testing::FakeTable& table, std::optional<Millis> truncated,
+                                    const testing::FakeSession::Asked& asked) {
+        if (asked.text.find(" FROM system") == std::string::npos) return table.answer(asked);
+        if (!truncated) return fail(testing::server_says(cql::ErrorCode::unauthorized));
+        const auto id = cql::encode_uuid(cql::Uuid::random(1, 2));
+        const auto uuid = cql::scalar(cql::TypeKind::uuid);
+        cql::RowsBuilder rows("system", "any");
+        if (asked.text.starts_with("SELECT id ")) {
+            rows.add_column("id", uuid);
+            rows.add(id);
+            return testing::answered(rows);
+        }
+        Bytes times;
+        Writer out(times);
+        out.i32(1);
+        out.i32(16);
+        out.raw(id);
+        out.i32(8);
+        out.i64(Clock::system().wall_micros() / 1000 - truncated->count());
+        rows.add_column("truncated_at", cql::map_of(uuid, cql::scalar(cql::TypeKind::blob)));
+        rows.add(times);
+        return testing::answered(rows);
     }
 
     static Task<Result<journal::EntryId>> appended() { co_return journal::EntryId(1); }
@@ -49,6 +74,7 @@ class WriteAuditTest : public ::testing::Test {
     cluster::testing::Loop loop;
     testing::FakeSession source, target;
     testing::FakeTable on_source, on_target;
+    std::optional<Millis> source_truncated = Seconds(60), target_truncated = Seconds(60);
     NoTraffic traffic;
     RangeLock range_lock;
     std::shared_ptr<WriteSamples> samples = std::make_shared<WriteSamples>();
@@ -70,6 +96,29 @@ TEST_F(WriteAuditTest, AWriteThatTheShadowIgnoredIsFoundAndRepaired) {
     EXPECT_TRUE(samples->differs(42));
     EXPECT_THAT(example, ::testing::StartsWith("column v of k=7"));
     EXPECT_EQ(resyncs, 1);
+}
+
+TEST_F(WriteAuditTest, AWriteThatATruncateRemovedIsRepairedAndNotHeldAgainstTheStatement) {
+    target_truncated = Millis(0);
+    audit();
+    std::swap(on_source, on_target);
+    std::swap(source_truncated, target_truncated);
+    audit();
+    EXPECT_EQ(resyncs, 2);
+    EXPECT_FALSE(samples->differs(42));
+}
+
+TEST_F(WriteAuditTest, ATruncateDoesNotExplainTwoResultsOfOneWrite) {
+    target_truncated = Millis(0);
+    on_target.row(7, 5) = {.size = 1, .written = 20};
+    audit();
+    EXPECT_TRUE(samples->differs(42));
+}
+
+TEST_F(WriteAuditTest, ADifferenceCountsIfTheLastTruncateIsNotKnown) {
+    target_truncated.reset();
+    audit();
+    EXPECT_TRUE(samples->differs(42));
 }
 
 TEST_F(WriteAuditTest, ALaterWriteOrAnotherColumnIsNotHeldAgainstTheStatement) {
