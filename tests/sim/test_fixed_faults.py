@@ -843,6 +843,11 @@ ROUNDS = {
         "distance key_only_tables ttl_locks",
         "create_first:405825 run:310505 run:985455 cluster_killed:728663",
     ),
+    "a_slow_client_cannot_overwrite_a_list_below_the_guess_of_its_resync": (
+        22000436,
+        "collections shared_tables batches cursors skewed_clocks",
+        "create_first:332417 follow_advice:832699 run:942505",
+    ),
     "a_deletion_right_after_a_cancel_is_not_mirrored": (
         20003172,
         "small_quota intent_durability uuid_tenants prefixes statics shared_tables views reads_over_tenants "

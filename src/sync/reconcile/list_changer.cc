@@ -10,6 +10,9 @@ namespace penumbra::sync {
 
 namespace {
 
+/// A write that a switch holds may be this much older than a guess, although its client's clock is right.
+constexpr std::int64_t kHeldBeforeGuess = 100'000;
+
 Result<std::vector<BytesView>> elements_of(const cql::DataType& type, const WholeImage* list) {
     std::vector<BytesView> out;
     if (list == nullptr) return out;
@@ -82,7 +85,13 @@ std::vector<ListChanger::Times> ListChanger::times_of(const std::vector<BytesVie
         } else {
             const auto here = work_.options.list_times.otherwise();
             const auto elsewhere = further_ ? further_->otherwise() : std::nullopt;
-            times.push_back({std::max(here, elsewhere).value_or(work_.pair.unknown_timestamp), 0});
+            const auto guess = std::max(here, elsewhere);
+            times.push_back({guess.value_or(work_.pair.unknown_timestamp), 0});
+            // The element may be much older. After a switch, it would survive the overwrite of a slow client.
+            if (guess) {
+                work_.options.evidence.floors->add_stray(routing::other(work_.pair.primary), key_.token,
+                                                         *guess - kHeldBeforeGuess, work_.wall_micros());
+            }
         }
         if (first + i < primary_->expiries.size()) times.back().expires = primary_->expiries[first + i];
     }
