@@ -43,12 +43,22 @@ routing::Scope by_spelling_keys(const routing::Scope& scope) {
     return keys;
 }
 
+/// Whether one of `allow` matches every table that the pattern `text` matches. Only a star matches a star.
+bool allows_pattern(const std::vector<routing::TablePattern>& allow, std::string_view text) {
+    const auto dot = text.find('.');
+    const auto includes = [&](const auto& one) { return one.matches(text.substr(0, dot), text.substr(dot + 1)); };
+    return allow.empty() || std::ranges::any_of(allow, includes);
+}
+
 /// Whether other migrations have all the rows that the cleanup deleted.
 bool leaves_out(const routing::Scope& scope, const routing::Scope& cleaned) {
     const auto is_spared = [&](const auto& pattern) { return std::ranges::count(cleaned.deny, pattern) > 0; };
     return std::ranges::any_of(scope.except, [&](const routing::Scope& other) {
         const auto is_named = [&](const std::string& tenant) { return std::ranges::count(other.tenants, tenant) > 0; };
-        return (other.allow.empty() || other.allow == cleaned.allow) && std::ranges::all_of(other.deny, is_spared) &&
+        const auto is_allowed = [&](const auto& pattern) { return allows_pattern(other.allow, pattern.text()); };
+        const bool has_tables =
+            cleaned.allow.empty() ? allows_pattern(other.allow, "*.*") : std::ranges::all_of(cleaned.allow, is_allowed);
+        return has_tables && std::ranges::all_of(other.deny, is_spared) &&
                (other.all_tenants() || (!cleaned.all_tenants() && std::ranges::all_of(cleaned.tenants, is_named)));
     });
 }

@@ -110,6 +110,17 @@ TEST(CleanupLog, ACleanupConcernsNoScopeThatLeavesAllItsRowsOut) {
     EXPECT_TRUE(log.cleaned_of(rest).empty());
     rest.scope.except[0].deny.push_back(pattern("shop.orders"));
     EXPECT_EQ(log.cleaned_of(rest).size(), 1U) << "the rest has the tenant's cleaned rows of that table";
+
+    rest.scope.except = {routing::Scope{{"birch", "acme"}, {pattern("shop.*"), pattern("*.*")}}};
+    EXPECT_TRUE(log.cleaned_of(rest).empty()) << "other patterns name the same tables";
+    rest.scope.except[0].allow.pop_back();
+    EXPECT_EQ(log.cleaned_of(rest).size(), 1U) << "the rest has the tenant's other keyspaces";
+
+    acme.scope = {{"acme"}, {pattern("shop.order*"), pattern("shop.carts")}};
+    ASSERT_TRUE(loop.run<Status>([&] { return log.add(acme, 2); }));
+    EXPECT_EQ(log.cleaned_of(rest).size(), 1U) << "shop.* includes both patterns of the second cleanup";
+    rest.scope.except[0].allow = {pattern("shop.orders"), pattern("shop.carts")};
+    EXPECT_EQ(log.cleaned_of(rest).size(), 2U) << "shop.orders is only a part of shop.order*";
 }
 
 TEST(ColumnAdvice, NamesTheColumnThatMostPartitionKeysHave) {
