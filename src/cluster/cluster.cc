@@ -297,6 +297,9 @@ Task<void> Cluster::publish_topology(TopologyPtr topology) {
 }
 
 Task<Result<SchemaTracker::LoadedSchema>> Cluster::load_schema() {
+    // A new connection is open before its cluster is accepted. A stranger's schema would make the cluster count as up.
+    if (!connected_ && (!topology() || stranger_))
+        co_return fail(Errc::unavailable, fmt::format("no control connection to the {} cluster", name()));
     AWAIT_VALUE(auto rows, read_schema_rows(&connection_, topology()));
     if (const auto latest = topology()) {
         auto changed = std::make_shared<Topology>(*latest);

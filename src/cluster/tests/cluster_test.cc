@@ -101,6 +101,17 @@ TEST_F(ClusterTest, NobodyThereIsAnErrorAndTryingGoesOn) {
     loop.until([this] { return cluster->is_connected(); });
 }
 
+TEST_F(ClusterTest, LoadsNoSchemaFromARefusedCluster) {
+    options.accept = [](const Topology&) -> Status { return fail(Errc::conflict, "a different cluster"); };
+    ASSERT_FALSE(start());
+    // The next attempt has its connection, and has not read the topology yet.
+    const auto before = nodes[0]->system_reads;
+    loop.until([&] { return nodes[0]->system_reads > before; });
+    EXPECT_FALSE(loop.run<Status>([this] { return cluster->refresh_schema(); }));
+    EXPECT_EQ(cluster->schema(), nullptr);
+    EXPECT_FALSE(cluster->is_connected());
+}
+
 TEST_F(ClusterTest, ASilentNodeIsAnErrorByTheDeadline) {
     nodes[0]->silent_at_startup = true;
     const auto started = start(30ms);
