@@ -1,3 +1,5 @@
+#include <algorithm>
+
 #include "fleet/member.h"
 
 namespace penumbra::fleet {
@@ -27,6 +29,11 @@ void Member::take_over(SteadyTime now, const Relieve* offer) {
     const bool saw_room = room_until_ && room_since_ <= heard_at_ && now < *room_until_ + kStoreGap;
     const bool has_heard =
         holds(Rule::announcement_is_heard, record().has(self_) && heard_ >= record().announced && saw_room);
+    // A successor that has not heard what the leader wrote must doubt every row, so the other members go first.
+    const auto is_other = [this](const auto& id) { return id != self_ && id != record().leader; };
+    if (!offer && !has_heard && record().leader != kNobody && std::ranges::any_of(record().members, is_other) &&
+        now < renewed_at_ + kSilence + 2 * kBeat)
+        return read(now);
     auto next = record();
     next.take_over(self_, offer != nullptr, offer ? offer->pending : has_heard ? heard_written_ : std::nullopt);
     propose(std::move(next), now);
