@@ -6,6 +6,16 @@ from runner.rounds import PROGRAM, play, script_flags
 
 # The seed, the features and the steps.
 ROUNDS = {
+    "a_missing_function_is_no_sign_of_older_files": (
+        21002635,
+        "replicas cold_table",
+        "standby_begins:560410 rolling_restart:75480 functions_change:721684 cluster_power_loss:78297",
+    ),
+    "a_proxy_that_has_heard_the_leader_takes_over_first": (
+        22000232,
+        "fleet cold_table",
+        "standby_begins:399070 writes_fail:93314 wait:445576 wait:979967 proxy_isolated:161447 proxy_isolated:985830",
+    ),
     "a_request_outlasts_the_end_of_a_connection_with_an_old_password": (
         14000779,
         "concurrent_clients logins small_capacities tuning",

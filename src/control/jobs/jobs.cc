@@ -131,7 +131,8 @@ std::optional<Event> event_of(const JobRecord& record, const sync::Checkpoint* c
                               .unequal = report.unequal,
                               .table_rows = std::move(table_rows),
                               .divergence = report.divergence,
-                              .rejected = std::move(rejected)};
+                              .rejected = std::move(rejected),
+                              .schema_only = report.schema_only};
 }
 
 }  // namespace

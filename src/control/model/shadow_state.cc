@@ -359,8 +359,10 @@ class Transition {
         Doubt lone_writes{Cause::in_flight, {}, {}};
         sync_.doubts.update([&](Doubt& one) {
             if (!one.precedes_verify && !INJECT("control.prove_later_doubt")) return;
-            const bool lacks_older_writes = one.is_sample && may_have_older_files(one.rows, unequal, job.rejected);
-            one.rows = one.cause == Cause::unexplained ? Extent() : one.rows & unequal;
+            // A difference of the schemas says nothing about a cluster's files.
+            const auto differing = one.is_sample ? unequal - job.schema_only : unequal;
+            const bool lacks_older_writes = one.is_sample && may_have_older_files(one.rows, differing, job.rejected);
+            one.rows = one.cause == Cause::unexplained ? Extent() : one.rows & differing;
             if (one.rows.empty()) return;
             // The difference may be older than the write in flight. The primary's loss would explain that.
             if (one.cause == Cause::in_flight) {

@@ -81,7 +81,8 @@ struct VerifyEnded {
     sync::Extent unequal = sync::Extent::all();  ///< has every row that it left different
     std::map<sync::Extent::TableName, std::uint64_t> table_rows = {};  ///< that it found equal
     sync::Divergence divergence = {};
-    sync::Extent rejected = {};  ///< A write that the shadow has rejected explains a difference in these rows.
+    sync::Extent rejected = {};     ///< A write that the shadow has rejected explains a difference in these rows.
+    sync::Extent schema_only = {};  ///< see sync::Report
 };
 
 /// A sample has found differences.

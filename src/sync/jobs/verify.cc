@@ -183,12 +183,16 @@ Task<Result<Report>> Verify::run(StopSignal& stop) {
     AWAIT_OK(live.await_changes());
     auto shapes = compare_schemas(work.report);
     for (const auto& shape : shapes) note_preloaded_elements(work, shape->table());
+    const Extent of_schemas(std::exchange(unequal_, {}));
+    Extent::Tables compared;
+    for (const auto& shape : shapes) compared[{shape->table().keyspace, shape->table().name}] = TokenSet(TokenRange());
     Scan scan(
         work, options_.scan, Reads::both, [this](SplitRun* run) { return verify_split(run); }, &meter_);
     AWAIT_OK(scan.run(std::move(shapes)));
     const auto& read = options_.scan.rows;
     const auto unequal = Extent(std::move(unequal_)) | (shows_loss_ ? Extent(std::move(undecided_)) : Extent());
-    work.report.unequal = work.report.unread > 0 ? read : read & unequal;
+    work.report.unequal = work.report.unread > 0 ? read : read & (unequal | of_schemas);
+    if (work.report.unread == 0) work.report.schema_only = (read & of_schemas & Extent(std::move(compared))) - unequal;
     // A switch may follow at once, and must not show a cell that the verify has ignored.
     const auto left = Seconds(work.report.ignored_until) - Micros(work.wall_micros());
     if (left > Micros(0)) co_await sleep(std::min<Nanos>(left, options_.expiry_tolerance), &stop);

@@ -395,6 +395,21 @@ TEST(ShadowState, ALostWitnessPutsEveryRowInDoubt) {
     }
 }
 
+TEST(ShadowState, ADifferenceOfSchemasIsNoLostWitness) {
+    for (const auto side : routing::kSides) {
+        auto migration = proven().migration;
+        apply(migration, event::ClusterRestarted{side, {}, table(0)}, 10);
+        apply(migration, event::VerifyBegan{50, false, true}, 50);
+        apply(migration,
+              event::VerifyEnded{
+                  .state = VerifyState::differences, .differences = 1, .unequal = table(0), .schema_only = table(0)},
+              51);
+        EXPECT_EQ(migration.sync.doubts.rows(), table(0));
+        EXPECT_FALSE(migration.sync.is_primary_suspect());
+        EXPECT_TRUE(migration.sync.has_differences());
+    }
+}
+
 TEST(ShadowState, ARejectedWriteExplainsItsWitnessIfAnotherOneIsEqual) {
     for (const auto side : routing::kSides) {
         const auto doubted = [side](const Extent& unequal, const Extent& rejected) {
