@@ -66,6 +66,7 @@ void FencedChange::step(std::string_view name) {
 }
 
 Task<Status> FencedChange::change_alone(ScopeId scope, Move move, bool force, ChangeReport* report) {
+    if (move.begins_shadowing()) co_await outwait_earlier_shadowing(scope);
     SwitchDrain drain(options_, surroundings_, stop_, scope, move, force);
     const auto is_overtaken = [&] {
         return book_.find(scope)->phase != move.from || replay_scopes_.is_failing_over(scope);
@@ -89,7 +90,18 @@ Task<Status> FencedChange::change_alone(ScopeId scope, Move move, bool force, Ch
     if (done && move.changes_primary()) surroundings_.owed.seal(routing::primary_of(move.to), scope);
     co_await drain.end();
     if (done) done = co_await await_earlier_requests(scope, move);
+    if (move.to == Phase::source_only) cancelled_at_ = Shard::here().clock().wall_micros();
     co_return done;
+}
+
+/// A copy dates its guesses a margin before the shadowing. They must win over what an earlier shadowing has left on
+/// the target, because no verify sees the TTL of a row marker. That migration may have been deleted.
+Task<void> FencedChange::outwait_earlier_shadowing(ScopeId scope) {
+    const auto& last = book_.find(scope)->last_switch;
+    const auto ended_at = std::max(cancelled_at_, last ? last->at : 0);
+    const auto left = ended_at + kUnknownTimestampMargin - Shard::here().clock().wall_micros();
+    if (left > 0 && !INJECT("control.shadow_right_after_cancel"))
+        co_await sleep(Micros(std::min(left, kUnknownTimestampMargin)), &stop_);
 }
 
 /// Slow requests outlive the hold. A copy or a cleanup must not begin beside them, and what they leave in the journal

@@ -42,6 +42,7 @@ class FencedChange {
     /// Ends a step of a hold.
     void step(std::string_view name);
     Task<Status> change_alone(routing::ScopeId scope, Move move, bool force, ChangeReport* report);
+    Task<void> outwait_earlier_shadowing(routing::ScopeId scope);
     Task<Status> carry_out(routing::ScopeId scope, Move move, bool force, SwitchDrain* drain, ChangeReport* report);
     Task<bool> is_target_untouched(routing::ScopeId scope);
     Task<Status> hold_and_drain(routing::ScopeId scope, Move move, bool force, SwitchDrain* drain);
@@ -60,6 +61,7 @@ class FencedChange {
     Failover& failover_;
     const CleanupLog& cleanups_;
     StopSignal& stop_;  ///< of the process
+    WallMicros cancelled_at_ = 0;  ///< of any migration
     SteadyTime step_began_;
     std::string step_times_;
     Log log_{"control"};

@@ -28,8 +28,10 @@ using RoleVerb = RoleStatement::Verb;
 struct Unmirrored {
     std::string why;
     bool is_harmless = false;  ///< no user gains or loses access there because of it
+    bool has_role = false;     ///< that the statement creates, perhaps with another password
     bool is_pending = false;
-    bool has_role = false;  ///< that the statement creates, perhaps with another password
+    std::uint64_t id = 0;                       ///< of a pending change
+    std::optional<Deadline> attempt_ends = {};  ///< if the statement was sent
 };
 
 /// The statement for the other cluster. Empty if it only sets what the login map fixes there.
@@ -65,9 +67,9 @@ bool is_configured_login(ShardServices& shard, const ClientIdentity& client, rou
            (own && own->tokens == client.login(side, Role::primary)->tokens);
 }
 
-/// Returns when a restart or the next leader would find the change. `sender_hash` is read here if it is empty.
-Task<void> leave_role_pending(ShardServices* shard, ClientPtr client, schema::OwedSchemaChange change,
-                              std::string sender_hash, std::string why) {
+/// Returns the id when a restart or the next leader would find the change. `sender_hash` is read here if it is empty.
+Task<std::uint64_t> leave_role_pending(ShardServices* shard, ClientPtr client, schema::OwedSchemaChange change,
+                                       std::string sender_hash, std::string why) {
     const auto first = routing::other(change.to);
     const auto text = change.sent->text;
     const auto statement = RoleStatement::parse(text);
@@ -89,12 +91,29 @@ Task<void> leave_role_pending(ShardServices* shard, ClientPtr client, schema::Ow
     record.error = std::move(why);
     auto& context = shard->context();
     auto begun = co_await context.owed_schema->begin(std::move(change));
-    record.id = begun.id;
+    const auto id = record.id = begun.id;
     context.schema_changes->add(std::move(record));
     co_await context.owed_schema->update(std::move(begun));
-    if (!context.on_pending_schema) co_return;
+    if (!context.on_pending_schema) co_return id;
     auto storing = context.on_pending_schema();
     co_await std::move(storing);
+    co_return id;
+}
+
+/// One lost connection makes a change pending, and the client's next request depends on it. So the response waits for
+/// the change while the cluster is up. Returns whether the cluster has it.
+Task<bool> await_role_change(ShardServices* shard, routing::Side to, std::uint64_t id, Deadline by) {
+    const auto& context = shard->context();
+    const auto is_over = [&] {
+        return !context.cluster(to).is_connected() ||
+               std::ranges::none_of(context.owed_schema->list(to), [id](const auto& change) {
+                   return change.id == id && change.state == schema::OwedSchemaChange::State::owed;
+               });
+    };
+    co_await context.owed_schema->changed().wait_until(by, is_over);
+    co_return std::ranges::any_of(context.schema_changes->list(), [id](const auto& record) {
+        return record.id == id && record.outcome == schema::SchemaChangeRecord::Outcome::same;
+    });
 }
 
 /// The statement runs as the client there too, because each cluster decides about its own roles.
@@ -110,25 +129,26 @@ Task<std::optional<Unmirrored>> mirror_role_change(ShardServices* shard, ClientP
     const auto& pending = *shard->context().owed_schema;
     const auto is_due = [](const auto& change) { return change.state == schema::OwedSchemaChange::State::owed; };
     schema::RoleOutcome outcome{Kind::not_taken, "it is not reachable"};
+    std::optional<Deadline> by;
     if (pending.has_role_change(other) || std::ranges::any_of(pending.list(other), is_due)) {
         outcome.why = "earlier changes are still pending";
     } else if (cluster.is_connected()) {
-        const auto by = Deadline::in(Shard::here().clock(), shard->options().request_timeout);
+        by = Deadline::in(Shard::here().clock(), shard->options().request_timeout);
         const std::string no_keyspace;
         auto frame = cluster::text_request(client->version(), text);
-        const auto reply = co_await ask_primary(client, other, no_keyspace, std::move(frame), by);
+        const auto reply = co_await ask_primary(client, other, no_keyspace, std::move(frame), *by);
         outcome = schema::RoleOutcome::of(statement, reply);
     }
     const bool exists = outcome.kind == Kind::exists;
     if (outcome.kind == Kind::applied || (exists && statement.verb == RoleVerb::grant)) co_return std::nullopt;
-    const bool is_pending = outcome.kind == Kind::not_taken;
-    if (is_pending && !INJECT("proxy.forget_role_change")) {
+    Unmirrored failure{outcome.why, false, exists, outcome.kind == Kind::not_taken, 0, by};
+    if (failure.is_pending && !INJECT("proxy.forget_role_change")) {
         schema::OwedSchemaChange change;
         change.to = other;
         change.sent = std::make_shared<const schema::SentRoleChange>(schema::SentRoleChange{std::move(text), login});
-        co_await leave_role_pending(shard, client, std::move(change), std::move(sender_hash), outcome.why);
+        failure.id = co_await leave_role_pending(shard, client, std::move(change), std::move(sender_hash), outcome.why);
     }
-    co_return Unmirrored{std::move(outcome.why), false, is_pending, exists};
+    co_return failure;
 }
 
 template <class Predicate>
@@ -206,8 +226,7 @@ Task<void> change_role(ShardServices* shard, ClientPtr client, std::int16_t stre
                        std::string keyspace, cluster::Traced traced) {
     const auto& clock = Shard::here().clock();
     // A GRANT and a REVOKE must reach both clusters in the same order.
-    const auto turn =
-        co_await shard->context().schema_turns->take(Deadline::in(clock, shard->options().request_timeout));
+    auto turn = co_await shard->context().schema_turns->take(Deadline::in(clock, shard->options().request_timeout));
     if (!turn) {
         client->reply_error(stream, cql::ErrorCode::overloaded,
                             "another schema or role change is in progress; this one was not executed");
@@ -246,6 +265,11 @@ Task<void> change_role(ShardServices* shard, ClientPtr client, std::int16_t stre
         failure = Unmirrored{mirrored.error().what};
     } else if (!mirrored.value().empty()) {
         failure = co_await mirror_role_change(shard, client, other, mirrored.value(), sender_hash);
+        turn.reset();  // SchemaKeeper needs it
+        if (failure && failure->is_pending && failure->attempt_ends && !INJECT("proxy.answer_before_role_change")) {
+            const bool is_applied = co_await await_role_change(shard, other, failure->id, *failure->attempt_ends);
+            if (is_applied) failure.reset();
+        }
     }
     if (statement.verb == RoleVerb::revoke && first.is_applied && !has_roles && is_primary(*shard->router(), other)) {
         respond_with_warning(

@@ -576,8 +576,8 @@ TEST(Expiry, ARefusedDeletionIsNoExpiry) {
     });
 }
 
-TEST(Expiry, ACopyReplacesTheTtlThatAnEarlierMoveHasLeft) {
-    Scenario::play({}, [](Scenario& scenario) {
+void move_lock_again_after(Nanos pause) {
+    Scenario::play({}, [pause](Scenario& scenario) {
         auto& world = scenario.world();
         move_locks(scenario, 0, 0, Phase::shadow_sync);
         Client client(scenario.deployment().contact_points());
@@ -585,11 +585,19 @@ TEST(Expiry, ACopyReplacesTheTtlThatAnEarlierMoveHasLeft) {
         ASSERT_TRUE(client.execute({insert + " USING TTL 60"}));
         succeed(world, {"cancel", "acme"});
         ASSERT_TRUE(client.execute({insert}));
-        std::this_thread::sleep_for(Seconds(10));
+        std::this_thread::sleep_for(pause);
         succeed(world, {"run", "acme", "--until", "target_primary", "--repair"});
-        std::this_thread::sleep_for(Seconds(60));
+        std::this_thread::sleep_for(Seconds(70));
         EXPECT_EQ(rows_on_target(scenario), 1U);
     });
+}
+
+TEST(Expiry, ACopyReplacesTheTtlThatAnEarlierMoveHasLeft) {
+    move_lock_again_after(Seconds(10));
+}
+
+TEST(Expiry, AlsoIfThatMoveEndedAMomentAgo) {
+    move_lock_again_after(Nanos(0));
 }
 
 }  // namespace
