@@ -298,7 +298,9 @@ void Workflow::start_watch() {
     sync::RowWatchOptions watch;
     watch.scopes = [this] {
         auto scopes = coordinator_->replay_scopes();
-        if (fleet_) std::erase_if(scopes, [this](const auto& one) { return !fleet_->may_resync(one.first); });
+        // The watch does not search a migration that is not shadowed. It never searches the default scope.
+        for (auto& [id, scope] : scopes)
+            scope.is_shadowed &= fleet_ == nullptr || id == routing::kDefaultScope || fleet_->may_resync(id);
         return scopes;
     };
     watch.scopes_changed = replay_link_->notifiers();

@@ -6,6 +6,11 @@ from runner.rounds import PROGRAM, play, script_flags
 
 # The seed, the features and the steps.
 ROUNDS = {
+    "the_first_copy_of_a_new_leader_keeps_the_ttls_of_locks": (
+        22000287,
+        "fleet key_only_tables consistency_levels ttl_locks",
+        "create_first:727154 create_table:236364 run:872411 proxy_killed:743869 copy:771731 create_table:606784",
+    ),
     "a_missing_function_is_no_sign_of_older_files": (
         21002635,
         "replicas cold_table",

@@ -56,7 +56,9 @@ void RowWatch::inherit(routing::ScopeId id, const ReplayScope& scope, const cql:
         if (!is_recorded ||
             evidence.observations->contains({Observation::Kind::key_only_rows, table->keyspace, table->name}))
             evidence.key_only_rows->set_unlisted(id, {table->keyspace, table->name}, updated_at_);
-        if (evidence.observations->contains({Observation::Kind::cell_removal, table->keyspace, table->name}) &&
+        // The scan has to follow the removals in the journal of a former leader.
+        if (scope.is_shadowed &&
+            evidence.observations->contains({Observation::Kind::cell_removal, table->keyspace, table->name}) &&
             !INJECT("sync.forget_removals_at_restart"))
             evidence.cell_removals->add_scan({table->keyspace, table->name}, updated_at_ / 1'000'000);
     }
@@ -77,7 +79,12 @@ void RowWatch::note_default_ttls() {
 
 void RowWatch::update_scopes(const cql::Schema& schema) {
     const auto updated_before = std::exchange(updated_at_, Shard::here().clock().wall_micros());
-    const auto before = std::exchange(scopes_, options_.scopes());
+    const auto all = options_.scopes();
+    const auto before = std::exchange(scopes_, all);
+    // These wait for the writes of a former leader. Their jobs and resyncs may begin before the next update, and must
+    // find the tables unlisted.
+    const auto waits = [](const auto& one) { return one.first != routing::kDefaultScope && !one.second.is_shadowed; };
+    std::erase_if(scopes_, waits);
     std::set<routing::ScopeId> edited;
     for (const auto& [id, scope] : scopes_) {
         const auto known = before.find(id);
@@ -90,9 +97,11 @@ void RowWatch::update_scopes(const cql::Schema& schema) {
     options_.evidence.cell_removals->forget_if([&](routing::ScopeId id, const Checkpoint::TableName& name) {
         return id == routing::kDefaultScope ? schema.table(name.first, name.second) == nullptr : is_obsolete(id, name);
     });
-    for (const auto& [id, scope] : scopes_) {
+    for (const auto& one : all) {
+        const auto& [id, scope] = one;
         const bool is_older = !before.contains(id) && scope.shadow_since < updated_before;
-        if (scope.is_shadowed && (is_older || edited.contains(id))) inherit(id, scope, schema);
+        const bool has_copies = scope.is_shadowed || (waits(one) && !INJECT("sync.unlist_after_former_leader"));
+        if (has_copies && (is_older || edited.contains(id))) inherit(id, scope, schema);
     }
     std::erase_if(tables_,
                   [&](const auto& table) { return schema.table(table.first.first, table.first.second) == nullptr; });
