@@ -102,7 +102,8 @@ void report_timestamps(ShardServices& shard, const ClientRequest& request) {
         const auto& plan = *piece.plan;
         const auto timestamp = oldest_timestamp(plan, piece.values, request.parameters.timestamp);
         if (!timestamp) continue;
-        const auto now = Shard::here().clock().wall_micros();
+        // A request that has timed out must not look like one of a slow clock.
+        const auto now = arrival_micros(request, shard);
         shard.context().floors->see(*timestamp, now);
         // A USING TIMESTAMP that is ahead does not show in the oldest one.
         if (const auto own = oldest_timestamp(plan, piece.values, std::nullopt)) shard.context().floors->see(*own, now);
