@@ -6,6 +6,18 @@ from runner.rounds import PROGRAM, play, script_flags
 
 # The seed, the features and the steps.
 ROUNDS = {
+    "no_write_is_within_the_drift_of_a_node_that_drops_a_column": (
+        22001971,
+        "prefixes key_only_tables batches client_timestamps",
+        "create:697217 run:2564 follow_advice:52967 node_clock_drifts:576385 add_or_drop_column:996014 "
+        "add_or_drop_column:547860 add_or_drop_column:283358 roles_copy:39525",
+    ),
+    "a_deletion_in_flight_at_a_crash_is_no_sign_of_a_ttl": (
+        22001598,
+        "replicas distance from_5_0 continuous_verify key_only_tables counters statics shared_tables views batches "
+        "cursors client_timestamps concurrent_clients logins batch_frames standby",
+        "standby_begins:990899 drop_view:67763 proxy_power_loss:116770",
+    ),
     "the_first_copy_of_a_new_leader_keeps_the_ttls_of_locks": (
         22000287,
         "fleet key_only_tables consistency_levels ttl_locks",

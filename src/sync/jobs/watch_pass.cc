@@ -25,6 +25,16 @@ bool loses_cells(const Evidence& evidence, const Checkpoint::TableName& name) {
     return evidence.observations->contains({Observation::Kind::cell_removal, name.first, name.second});
 }
 
+/// Whether a write of a dead process may have reached the row on only one cluster.
+bool may_have_crashed_write(const WatchedScopes& scopes, routing::ScopeId id, const TableShape& shape,
+                            const RowKey& key) {
+    const auto scope = scopes.find(id);
+    if (scope == scopes.end() || scope->second.crashed_at == 0 || INJECT("sync.take_crashed_delete_for_ttl"))
+        return false;
+    const auto has_row = [&](const Extent& doubt) { return doubt.contains(keyspace_and_table(shape), key.token); };
+    return std::ranges::any_of(scope->second.doubts, has_row);
+}
+
 std::size_t value_bytes(const RowImage& row) {
     std::size_t bytes = 0;
     for (const auto& cell : row.cells) bytes += cell.element.size() + cell.value.size();
@@ -419,11 +429,12 @@ Task<Status> WatchPass::take_ends(ShapePtr shape, Work* work, routing::Side on, 
     auto& record = *options_.evidence.key_only_rows;
     auto& observations = *options_.evidence.observations;
     const auto is_guess = [&](const RowKey& key) { return record.guess_of(id, *shape, key).has_value(); };
-    // A DELETE that timed out or was rejected may have reached only one cluster.
+    // A DELETE that timed out, was rejected or was in flight at a crash may have reached only one cluster.
     const bool has_rejected = options_.has_rejected && options_.has_rejected(id, on);
     const auto shows_ttl = [&](const RowKey& key) {
         const auto& has_follow_up = work->options.has_follow_up;
-        return is_guess(key) && !has_rejected && !(has_follow_up && has_follow_up(resync_of(*shape, key)));
+        return is_guess(key) && !has_rejected && !(has_follow_up && has_follow_up(resync_of(*shape, key))) &&
+               !may_have_crashed_write(scopes_, id, *shape, key);
     };
     const bool has_removals = loses_cells(options_.evidence, keyspace_and_table(*shape));
     if (has_removals) {
