@@ -33,19 +33,34 @@ void create_table(World& world, Dice& dice) {
     table.is_in_use = world.session.send_ddl(table.definition) == Outcome::applied && !awaits_adoption(world);
 }
 
+/// A node dates a column's DROP by its own clock, so even one cluster misjudges the writes within its drift.
+Millis node_drift(const World& world) {
+    return Millis(world.has_drifted_node ? 500 : 0);
+}
+
+/// The application writes nothing for `drift` before and after the DROP.
+bool drop_column(World& world, AppTable& table, std::string_view column, Millis drift) {
+    if (drift > Millis(0)) std::this_thread::sleep_for(drift);
+    const auto statement = fmt::format("ALTER TABLE {} DROP {}", table.full_name(), column);
+    if (!world.session.change_schema(table, statement)) return false;
+    if (drift > Millis(0)) std::this_thread::sleep_for(drift);
+    return true;
+}
+
 void add_column(World& world, Dice& /*dice*/, AppTable& table) {
-    const auto* const change = table.has_extra_column ? "DROP extra" : "ADD extra int";
-    if (world.session.change_schema(table, fmt::format("ALTER TABLE {} {}", table.full_name(), change)))
-        table.has_extra_column = !table.has_extra_column;
+    if (table.has_extra_column) {
+        table.has_extra_column = !drop_column(world, table, "extra", node_drift(world));
+    } else {
+        table.has_extra_column =
+            world.session.change_schema(table, fmt::format("ALTER TABLE {} ADD extra int", table.full_name()));
+    }
 }
 
 /// Removes the values of a column.
 void replace_column(World& world, Dice& /*dice*/, AppTable& table) {
-    // A node dates the DROP by its own clock, so even one cluster misjudges the writes within its drift, or a client's.
-    const Millis drift(world.features.has(Feature::skewed_clocks) ? 2500 : world.has_drifted_node ? 500 : 0);
-    if (drift > Millis(0)) std::this_thread::sleep_for(drift);
-    if (!world.session.change_schema(table, fmt::format("ALTER TABLE {} DROP item", table.full_name()))) return;
-    if (drift > Millis(0)) std::this_thread::sleep_for(drift);
+    // A client's wrong clock has the same effect as a node's.
+    const auto drift = world.features.has(Feature::skewed_clocks) ? Millis(2500) : node_drift(world);
+    if (!drop_column(world, table, "item", drift)) return;
     table.is_in_use =
         world.session.change_schema(table, fmt::format("ALTER TABLE {} ADD item text", table.full_name()));
 }
