@@ -6,6 +6,14 @@ from runner.rounds import PROGRAM, play, script_flags
 
 # The seed, the features and the steps.
 ROUNDS = {
+    "one_node_loses_nothing_of_a_keyspace_that_its_cluster_lacks": (
+        22001658,
+        "replicas routes automatic_failover key_only_tables statics shared_tables ttls concurrent_clients logins "
+        "spare_nodes cold_table standby slow_reads live_config",
+        "standby_begins:603537 link_reset:916007 node_moves:579318 link_reset:966560 table_option_changes:667432 "
+        "default_ttl_changes:722038 foreign_keyspace:290092 node_restarts:684059 password_rotates:95348 "
+        "second_datacenter:1809",
+    ),
     "no_write_is_within_the_drift_of_a_node_that_drops_a_column": (
         22001971,
         "prefixes key_only_tables batches client_timestamps",

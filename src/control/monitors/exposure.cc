@@ -47,6 +47,8 @@ class ReplicaJudge {
         return tokens;
     }
 
+    ExposedTokens of_all_nodes() { return of_any_nodes(everyone_); }
+
   private:
     void judge(std::span<const NodeIndex> nodes, std::span<const NodeIndex> replicas, const sync::TokenRange& range,
                ExposedTokens& tokens) {
@@ -99,7 +101,10 @@ Exposure exposure_of(const cluster::Topology& topology, const cql::Schema* schem
     for (const auto& keyspace : keyspaces) {
         const auto replicas = topology.token_map ? topology.token_map->keyspace(keyspace) : nullptr;
         ExposedTokens tokens;
-        if (!replicas) {
+        if (!replicas && schema != nullptr && !schema->has_keyspace(keyspace)) {
+            // No single node has rows of it to lose. A whole cluster may have come back from files that lack it.
+            tokens = judge.of_all_nodes();
+        } else if (!replicas) {
             tokens = judge.of_any_nodes({});
         } else if (schema != nullptr && schema->uses_tablets(keyspace)) {
             // The ring gives only the number of a tablet's replicas.

@@ -21,10 +21,11 @@ class ExposureTest : public ::testing::Test {
             topology_.nodes, std::map<std::string, cluster::Replication>{{"three", simple(3)}, {"one", simple(1)}});
     }
 
-    Exposure exposure(const std::string& keyspace, const std::map<std::size_t, NodeTrouble>& troubles) const {
+    Exposure exposure(const std::string& keyspace, const std::map<std::size_t, NodeTrouble>& troubles,
+                      const cql::Schema* schema = nullptr) const {
         std::map<std::string, NodeTrouble> by_host;
         for (const auto& [node, trouble] : troubles) by_host[to_string(topology_.nodes[node].host_id)] = trouble;
-        return exposure_of(topology_, nullptr, {keyspace}, by_host);
+        return exposure_of(topology_, schema, {keyspace}, by_host);
     }
 
     cluster::Topology topology_;
@@ -50,6 +51,16 @@ TEST_F(ExposureTest, ASingleReplicaExposesItsRangeAlsoAroundTheEndOfTheRing) {
 
 TEST_F(ExposureTest, AnyNodeExposesAKeyspaceWithUnknownReplicas) {
     EXPECT_EQ(exposure("other", {{2, NodeTrouble::restarted}}).ranges.at("other").share(), 1);
+}
+
+TEST_F(ExposureTest, OnlyAQuorumOfAllNodesExposesAKeyspaceThatTheClusterLacks) {
+    const cql::Schema empty{};
+    std::map<std::size_t, NodeTrouble> troubles;
+    for (std::size_t node = 0; node < 4; ++node) {
+        EXPECT_TRUE(exposure("other", troubles, &empty).hosts.empty());
+        troubles[node] = NodeTrouble::restarted;
+    }
+    EXPECT_EQ(exposure("other", troubles, &empty).ranges.at("other").share(), 1);
 }
 
 }  // namespace
