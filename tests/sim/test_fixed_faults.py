@@ -6,6 +6,15 @@ from runner.rounds import PROGRAM, play, script_flags
 
 # The seed, the features and the steps.
 ROUNDS = {
+    "a_counter_update_that_timed_out_before_a_failover_is_no_lost_write": (
+        22002008,
+        "replicas distance small_quota automatic_failover deferred_indexes prefixes key_only_tables counters "
+        "shared_tables views batches concurrent_clients spare_nodes consistency_levels batch_frames short_lists",
+        "create_first:199532 cluster_snapshot:488478 create:508044 follow_advice:576257 follow_advice:920328 "
+        "run:38438 cluster_snapshot:562692 cancel:232135 follow_advice:759312 table_used_early:193862 run:482884 "
+        "node_restarts:181053 link_outage:483025 failover:707527 large_values:45582 replica_fault:29888 "
+        "large_values:329017 node_restarts:789324 create:251223",
+    ),
     "one_node_loses_nothing_of_a_keyspace_that_its_cluster_lacks": (
         22001658,
         "replicas routes automatic_failover key_only_tables statics shared_tables ttls concurrent_clients logins "

@@ -31,6 +31,13 @@ Drift drift_of_item(const Item& item) {
     return item.has(tag::kEffect) && !item.has(tag::kReordered) ? Drift::either_behind : Drift::form;
 }
 
+/// Whether its write timed out on `shadow` while that was the primary. Only that cluster may have the write, even if it
+/// is a counter update or has a condition.
+bool timed_out_as_primary(const Item& item, routing::Side shadow) {
+    const bool has_changed_sides = item.has(tag::kReversed) || side_of_stream(item.entry.stream) != shadow;
+    return has_changed_sides && item.is_unacknowledged && !item.terms.is_confirmed && !item.terms.is_refused;
+}
+
 }  // namespace
 
 PendingRows::PendingRows(const journal::Journal& journal)
@@ -104,9 +111,12 @@ Drift PendingRows::drift_of(routing::Side shadow, routing::ScopeId scope, const 
     auto drift = Drift::none;
     const ItemIndex::Filter note = [&, now = Shard::here().clock().now()](const Item& item) {
         const bool counts = item.due <= now || (!item.is_range() && !item.terms.is_unawaited);
-        if (counts && (item.rows.empty() || names_row(item, row)) && is_pending(item))
+        if (counts && (item.rows.empty() || names_row(item, row)) && is_pending(item)) {
             drift = std::max(drift, item.footprint.narrow(drift_of_item(item), columns));
-        return drift == Drift::either_behind;
+            if (timed_out_as_primary(item, shadow) && (item.footprint.written & columns) != 0)
+                drift = Drift::counter_ahead;
+        }
+        return drift == Drift::counter_ahead;
     };
     for (const auto stream :
          {write_stream(shadow), follow_up_stream(shadow), follow_up_stream(routing::other(shadow))}) {

@@ -89,6 +89,17 @@ TEST_F(FollowUpsTest, AScopeIsUncertainUntilItsLastFollowUpHasEnded) {
     EXPECT_EQ(uncertain_for(scope), std::nullopt);
 }
 
+TEST_F(FollowUpsTest, OnlyATimeoutOnTheFormerPrimaryExplainsItsHigherCounter) {
+    const auto drift_on = [this](routing::Side shadow) {
+        return ask([this, shadow] { return follow_ups->rows().drift_of(shadow, scope, row, kAllColumns); });
+    };
+    ASSERT_TRUE(add([](FollowUpTerms& terms) { terms.is_confirmed = true; }));
+    EXPECT_EQ(drift_on(routing::other(kShadow)), Drift::form);
+    ASSERT_TRUE(add());
+    EXPECT_EQ(drift_on(kShadow), Drift::either_behind);
+    EXPECT_EQ(drift_on(routing::other(kShadow)), Drift::counter_ahead);
+}
+
 TEST_F(FollowUpsTest, ARestartKeepsAFollowUpAndItsTime) {
     ASSERT_TRUE(add());
     clock.advance(Seconds(31));
