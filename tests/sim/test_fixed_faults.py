@@ -6,6 +6,13 @@ from runner.rounds import PROGRAM, play, script_flags
 
 # The seed, the features and the steps.
 ROUNDS = {
+    "a_backdated_write_on_both_clusters_does_not_explain_its_own_loss": (
+        22002151,
+        "from_5_0 automatic_failover intent_durability client_timestamps concurrent_clients skewed_clocks",
+        "create_first:310267 run:85624 switch:968455 proxy_killed:727821 run:53562 cluster_power_loss:174605 "
+        "failover:329288 create_table:257064 create_table:119069 wait:752690 proxy_killed:468704 at_risk_drop:433521 "
+        "cluster_power_loss:235416 switch:861437",
+    ),
     "a_counter_update_that_timed_out_before_a_failover_is_no_lost_write": (
         22002008,
         "replicas distance small_quota automatic_failover deferred_indexes prefixes key_only_tables counters "

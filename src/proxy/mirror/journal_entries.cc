@@ -53,8 +53,10 @@ sync::Effect effect_of(const ClientRequest& request, const WriteOutcome& outcome
 
 sync::Footprint footprint_of(const ClientRequest& request, const WriteOutcome& outcome) {
     const auto shadow = outcome.shadow.outcome;
-    sync::Footprint footprint{0, 0,
-                              outcome.copies_row || (shadow != LegOutcome::unused && shadow != LegOutcome::refused)};
+    const bool may_be_on_shadow = outcome.copies_row || (shadow != LegOutcome::unused && shadow != LegOutcome::refused);
+    // A write that both clusters have confirmed must not explain its own loss, although a tombstone may hide it.
+    const bool is_on_both = outcome.primary.outcome == LegOutcome::ok && shadow == LegOutcome::ok;
+    sync::Footprint footprint{0, 0, may_be_on_shadow && !is_on_both};
     const auto is_null = [](const cql::BoundValue& bound) { return bound.value.is_null(); };
     for (const auto& piece : request.pieces) {
         const auto& plan = *piece.plan;
