@@ -277,14 +277,9 @@ bool Scan::may_lease(const Running& running) const {
     if (running.split.is_lookup) return false;
     if (!reads_at_usual_level(work_.options) && !INJECT("sync.lease_reads_at_all")) return false;
     if (work_.options.has_gaps && work_.options.has_gaps()) return false;  // a member does not see the journal
-    // A member does not know which markers of the shadow a copy must replace or keep: see RowMarkers::begin().
-    const auto& seen = *work_.options.evidence.observations;
-    const auto& [keyspace, name] = std::tie(shape.table().keyspace, shape.table().name);
-    if (reads_ == Reads::primary &&
-        (seen.contains({Observation::Kind::marker_ttl, keyspace, name}) ||
-         (seen.holds_for(Observation::guessed_markers_on(work_.pair.primary), keyspace, name, work_.pair.scope_id) &&
-          !INJECT("sync.lease_copy_of_guesses"))))
-        return false;
+    // A member does not know that the shadow may have markers with a TTL to replace: see RowMarkers::begin().
+    const Observation marker_ttl{Observation::Kind::marker_ttl, shape.table().keyspace, shape.table().name};
+    if (reads_ == Reads::primary && work_.options.evidence.observations->contains(marker_ttl)) return false;
     return options_.lessor && !is_retrying_ && options_.lessor->members() > 0 && !shape.table().is_counter &&
            (reads_ == Reads::both || shape.tombstone_life() >= kMinTombstoneLife) &&
            table.useless_leases < std::max(kUselessLeasesAllowed, table.leases / 2);

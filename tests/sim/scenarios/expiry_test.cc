@@ -392,15 +392,6 @@ TEST(Expiry, ACopyAfterTheSwitchKeepsTheTtlsOfUnlistedLocks) {
     });
 }
 
-TEST(Expiry, NoFollowerCopiesAGuessOverItsOriginal) {
-    Scenario::play({"fleet"}, [](Scenario& scenario) {
-        scenario.leader();
-        move_locks(scenario, 40, 5);
-        succeed(scenario.world(), {"copy", "acme"});
-        await_rows(scenario, 5, kLockTtl + Seconds(20));
-    });
-}
-
 TEST(Expiry, CompleteWaitsForLocksWhoseObservationDoesNotFit) {
     Scenario::play({}, [](Scenario& scenario) {
         set_capacities({.observations_per_kind = 0});
