@@ -920,6 +920,13 @@ ROUNDS = {
         "create_first:34699 create:156940 run:586956 drop_where_unused:646749 state_backup:717389 link_reset:782670 "
         "proxy_restart:325373 drop_where_unused:753381 state_backup:936623",
     ),
+    "a_rename_that_the_primary_applied_without_an_answer_reaches_the_other_cluster": (
+        22003258,
+        "deferred_indexes continuous_verify key_only_tables collections views reads_over_tenants client_timestamps "
+        "concurrent_clients logins small_capacities",
+        "create_first:915014 wait:342012 rename_key:419124 state_backup:452441 rename_key:283421 link_outage:571703 "
+        "state_backup:14889 cluster_killed:652081 outage_swaps:124163 outage_swaps:349513 rename_key:845751",
+    ),
 }
 
 

@@ -113,8 +113,13 @@ Effect effect_of(const Statement& statement, std::string_view keyspace, const Sc
     if (change.verb == Verb::alter) {
         const auto altered = alteration_of(statement);
         const auto* table = schema.table(where, change.name.name);
-        if (altered.kind == Alteration::Kind::other || table == nullptr) return Effect::cannot_tell;
+        if (table == nullptr) return Effect::cannot_tell;
         const auto has = [&](const std::string& column) { return table->column(column) != nullptr; };
+        // A RENAME is never `missing`: a later one may have changed the names again, and depends on this one.
+        const auto renames = renamed_columns(statement);
+        const auto is_renamed = [&](const auto& rename) { return !has(rename.first) && has(rename.second); };
+        if (!renames.empty() && std::ranges::all_of(renames, is_renamed)) return Effect::there;
+        if (altered.kind == Alteration::Kind::other) return Effect::cannot_tell;
         return there_if(altered.kind == Alteration::Kind::add ? std::ranges::all_of(altered.columns, has)
                                                               : std::ranges::none_of(altered.columns, has));
     }
