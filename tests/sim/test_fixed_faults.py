@@ -47,6 +47,11 @@ ROUNDS = {
         "fleet key_only_tables consistency_levels ttl_locks",
         "create_first:727154 create_table:236364 run:872411 proxy_killed:743869 copy:771731 create_table:606784",
     ),
+    "a_first_verify_that_is_listed_late_may_find_missing_rows": (
+        22003356,
+        "fleet collections counters",
+        "create_first:363008 worker:149038 etcd_flaky:520848 run:645609",
+    ),
     "a_missing_function_is_no_sign_of_older_files": (
         21002635,
         "replicas cold_table",

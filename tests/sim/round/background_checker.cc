@@ -52,8 +52,8 @@ void BackgroundChecker::check() {
     if (world_.site(Side::source).cluster().catalog().table(kForeignKeyspace, "wages"))
         world_.history.violate({"foreign_data_touched", "Penumbra has created another team's table on the source"});
     check_decoy();
-    check_jobs();
-    update_explanations();
+    const bool has_seen_jobs = check_jobs();
+    update_explanations(has_seen_jobs);
     check_scans();
 }
 
@@ -66,8 +66,9 @@ void BackgroundChecker::check_decoy() {
         world_.history.violate({"foreign_data_touched", "the target's own keyspace shop has changed"});
 }
 
-void BackgroundChecker::check_jobs() {
-    const auto newest = JobView::last_id(world_.deployment).value_or(last_job_);
+bool BackgroundChecker::check_jobs() {
+    const auto listed = JobView::last_id(world_.deployment);
+    const auto newest = listed.value_or(last_job_);
     last_job_ = std::min(last_job_, newest);  // A restored state repeats numbers.
     while (last_job_ < newest) running_jobs_.insert(++last_job_);
     for (const auto* partition : world_.application.tables.partitions()) {
@@ -81,6 +82,7 @@ void BackgroundChecker::check_jobs() {
         if (job && job->kind == "copy") copied_later.insert(job->migration);
         if (job && job->kind == "verify" && !copied_later.contains(job->migration)) check_differences(id, *job);
     }
+    return listed.has_value();
 }
 
 void BackgroundChecker::check_differences(std::uint64_t id, const JobView& job) {
@@ -102,9 +104,10 @@ void BackgroundChecker::check_differences(std::uint64_t id, const JobView& job) 
     }
 }
 
-void BackgroundChecker::update_explanations() {
+/// A verify is judged by what was known before it ended. So no explanation ends while a job may be unseen.
+void BackgroundChecker::update_explanations(bool has_seen_jobs) {
     const bool is_calm = world_.disturbances.was_calm_since(elapsed());
-    copied_.clear();
+    if (has_seen_jobs) copied_.clear();
     for (const auto* partition : world_.application.tables.partitions()) {
         const auto* const owner = world_.owner_of(*partition);
         if (!owner || !owner->is_shadowed()) {
@@ -116,7 +119,7 @@ void BackgroundChecker::update_explanations() {
         }
         shadowed_.insert(partition);
         if (owner->rejected > 0) world_.may_differ.insert(partition);
-        if (owner->sync != "in_step") continue;
+        if (!has_seen_jobs || owner->sync != "in_step") continue;
         copied_.insert(partition);
         if (is_calm && !owner->has_job && owner->pending == 0 && !partition->is_excused &&
             !partition->has_unknown_write())

@@ -20,9 +20,10 @@ class BackgroundChecker {
 
   private:
     void check_decoy();
-    void check_jobs();
+    /// False if Penumbra did not list its jobs, as when etcd fails.
+    bool check_jobs();
     void check_differences(std::uint64_t id, const JobView& job);
-    void update_explanations();
+    void update_explanations(bool has_seen_jobs);
     void check_scans();
 
     World& world_;
@@ -31,7 +32,7 @@ class BackgroundChecker {
     /// The newest job when a partition was first seen. Jobs up to it may have read a dropped table of the same name.
     std::map<const Partition*, std::uint64_t> created_at_job_;
     std::set<const Partition*> shadowed_;  ///< at some time, so the target may have their rows
-    std::set<const Partition*> copied_;    ///< at the previous check
+    std::set<const Partition*> copied_;    ///< at the last check that saw the jobs
     Nanos allowed_at_{};                   ///< World::scans_allowed_at at the previous check
     Nanos cold_is_synced_at_{};            ///< Until then a cluster may lose what Penumbra wrote to the cold table.
     Nanos checked_at_{};
