@@ -36,6 +36,13 @@ ROUNDS = {
         "create:697217 run:2564 follow_advice:52967 node_clock_drifts:576385 add_or_drop_column:996014 "
         "add_or_drop_column:547860 add_or_drop_column:283358 roles_copy:39525",
     ),
+    "a_pending_write_that_has_expired_explains_a_missing_value": (
+        23000031,
+        "statics conditions logins",
+        "standby_begins:395040 role_created:720529 create_table:965671 create_table:825865 cluster_killed:736557 "
+        "create_table:778087 cluster_killed:350631 default_ttl_changes:98045 link_reset:837146 role_locked_out:35788 "
+        "cluster_killed:489455 outage_swaps:958723",
+    ),
     "a_deletion_in_flight_at_a_crash_is_no_sign_of_a_ttl": (
         22001598,
         "replicas distance from_5_0 continuous_verify key_only_tables counters statics shared_tables views batches "

@@ -10,8 +10,32 @@
 #include "proxy/plan/key_only_insert.h"
 #include "proxy/request/request_encoder.h"
 #include "proxy/request/request_rules.h"
+#include "runtime/shard.h"
 
 namespace penumbra::proxy {
+
+namespace {
+
+/// The earliest wall time at which a TTL may end a value of the write.
+std::optional<std::int64_t> first_expiry(const ClientRequest& request, const WriteOutcome& outcome) {
+    constexpr Seconds kMargin{5};  // Servers count whole seconds, and their clocks differ.
+    std::optional<Seconds> least;
+    for (const auto& piece : request.pieces) {
+        if (!piece.plan->may_expire) continue;
+        for (const auto& part : piece.plan->parts) {
+            const auto given = part.ttl ? part.ttl->in(piece.values) : std::nullopt;
+            const Seconds ttl(given && given->size() == 4 ? load_be<std::int32_t>(given->data())
+                                                          : part.default_ttl.value_or(0));
+            if (ttl > Seconds(0)) least = std::min(least.value_or(ttl), ttl);
+        }
+    }
+    if (!least) return std::nullopt;
+    const auto& clock = Shard::here().clock();
+    const Nanos age = outcome.sent_at == SteadyTime() ? Nanos(0) : clock.now() - outcome.sent_at;
+    return clock.wall_micros() + std::chrono::duration_cast<Micros>(*least - age - kMargin).count();
+}
+
+}  // namespace
 
 std::int64_t effect_timestamp(const ClientRequest& request, const ConditionalWrite* conditional,
                               Timestamps& timestamps) {
@@ -56,7 +80,7 @@ sync::Footprint footprint_of(const ClientRequest& request, const WriteOutcome& o
     const bool may_be_on_shadow = outcome.copies_row || (shadow != LegOutcome::unused && shadow != LegOutcome::refused);
     // A write that both clusters have confirmed must not explain its own loss, although a tombstone may hide it.
     const bool is_on_both = outcome.primary.outcome == LegOutcome::ok && shadow == LegOutcome::ok;
-    sync::Footprint footprint{0, 0, may_be_on_shadow && !is_on_both};
+    sync::Footprint footprint{0, 0, may_be_on_shadow && !is_on_both, first_expiry(request, outcome)};
     const auto is_null = [](const cql::BoundValue& bound) { return bound.value.is_null(); };
     for (const auto& piece : request.pieces) {
         const auto& plan = *piece.plan;

@@ -180,6 +180,10 @@ void add_part(const Statement& statement, const ValueFinder& finder, std::string
         if (!part.key.empty()) part.clustering = finder.columns(statement, table->clustering());
         if (part.key.empty() && !statement.json) part.key_lists = finder.lists(statement, table->partition_key());
         if (!table->is_counter) part.default_ttl = table->default_ttl;
+        if (statement.with.ttl) {
+            part.ttl = finder.term(statement.with.ttl, *cql::scalar(cql::TypeKind::int_), "[ttl]");
+            if (!part.ttl) plan.removed_columns = plan.written_columns;  // It may end at any time.
+        }
         plan.may_expire |= plan.kind == Plan::Kind::write && statement.kind != cql::StatementKind::delete_ &&
                            (statement.with.ttl || table->default_ttl > 0);
         plan.orders_lists |=

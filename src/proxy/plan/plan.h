@@ -101,6 +101,7 @@ struct PlanPart {
     std::shared_ptr<const JsonStatics> json_statics;  ///< null for most
     std::shared_ptr<const CellRemoval> cell_removal;  ///< null for most
     ElementChange element_change = ElementChange::none;
+    std::optional<ValueSource> ttl;  ///< of USING TTL, unless only a server can evaluate it
 };
 
 /// A bind marker of a write whose value is JSON that may hold a timestamp (ServerTimes).

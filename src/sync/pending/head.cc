@@ -44,20 +44,22 @@ Headed split_head(BytesView payload) {
     return {payload.first(size), payload.subspan(size)};
 }
 
-Drift Footprint::narrow(Drift drift, ColumnSet columns) const {
+Drift Footprint::narrow(Drift drift, ColumnSet columns, std::int64_t wall_micros) const {
     if (INJECT("sync.explain_loss_by_any_write")) return drift;
     if ((written & columns) == 0) return std::min(drift, Drift::form);
     if (drift == Drift::either_behind && may_be_on_shadow) return drift;
-    return std::min(drift, (removed & columns) != 0 ? Drift::shadow_behind : Drift::shadow_lacks);
+    const bool removes = (removed & columns) != 0 || (expires_at && *expires_at <= wall_micros);
+    return std::min(drift, removes ? Drift::shadow_behind : Drift::shadow_lacks);
 }
 
 void Footprint::append_to(Bytes& head) const {
     Writer out(head);
     out.u8(kFootprintHead);
-    out.u32(8 + 8 + 1);
+    out.u32(8 + 8 + 1 + (expires_at ? 8 : 0));
     out.i64(static_cast<std::int64_t>(written));
     out.i64(static_cast<std::int64_t>(removed));
     out.u8(may_be_on_shadow ? 1 : 0);
+    if (expires_at) out.i64(*expires_at);
 }
 
 Result<Footprint> Footprint::decode(BytesView payload) {
@@ -66,7 +68,11 @@ Result<Footprint> Footprint::decode(BytesView payload) {
     TRY(const auto columns, in.i64());
     TRY(const auto removals, in.i64());
     TRY(const auto on_shadow, in.u8());
-    return Footprint{static_cast<ColumnSet>(columns), static_cast<ColumnSet>(removals), on_shadow != 0};
+    Footprint footprint{static_cast<ColumnSet>(columns), static_cast<ColumnSet>(removals), on_shadow != 0};
+    if (!in.done()) {
+        TRY(footprint.expires_at, in.i64());
+    }
+    return footprint;
 }
 
 void DefaultTtls::append(Bytes& head, std::string_view keyspace, std::string_view table, std::int32_t ttl) {

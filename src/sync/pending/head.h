@@ -41,9 +41,11 @@ struct Footprint {
     ColumnSet written = kAllColumns;
     ColumnSet removed = kAllColumns;  ///< it may take values or elements from these
     bool may_be_on_shadow = true;
+    /// From this wall time on, a TTL may have ended the written values, which still cover the older ones.
+    std::optional<std::int64_t> expires_at = {};
 
     /// Reduces what an entry explains by its kind to what this write explains in one of these columns.
-    Drift narrow(Drift drift, ColumnSet columns) const;
+    Drift narrow(Drift drift, ColumnSet columns, std::int64_t wall_micros) const;
     void append_to(Bytes& head) const;
     static Result<Footprint> decode(BytesView payload);
 };

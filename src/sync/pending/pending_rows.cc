@@ -109,10 +109,11 @@ void PendingRows::set_resynced(journal::EntryId statement, bool is_so) {
 
 Drift PendingRows::drift_of(routing::Side shadow, routing::ScopeId scope, const Rows& row, ColumnSet columns) {
     auto drift = Drift::none;
-    const ItemIndex::Filter note = [&, now = Shard::here().clock().now()](const Item& item) {
+    const auto& clock = Shard::here().clock();
+    const ItemIndex::Filter note = [&, now = clock.now(), wall = clock.wall_micros()](const Item& item) {
         const bool counts = item.due <= now || (!item.is_range() && !item.terms.is_unawaited);
         if (counts && (item.rows.empty() || names_row(item, row)) && is_pending(item)) {
-            drift = std::max(drift, item.footprint.narrow(drift_of_item(item), columns));
+            drift = std::max(drift, item.footprint.narrow(drift_of_item(item), columns, wall));
             if (timed_out_as_primary(item, shadow) && (item.footprint.written & columns) != 0)
                 drift = Drift::counter_ahead;
         }

@@ -52,10 +52,21 @@ TEST(PayloadHead, AFootprintStandsAloneOrFollowsAnotherHead) {
         EXPECT_TRUE(equal(split_head(payload).rest, with_a_statement({})));
         EXPECT_EQ(FollowUpTerms::decode(payload).value().has_value(), has_terms);
         const auto footprint = Footprint::decode(payload).value();
-        EXPECT_EQ(footprint.narrow(Drift::either_behind, 1), Drift::form);
-        EXPECT_EQ(footprint.narrow(Drift::either_behind, 2), Drift::shadow_behind);
-        EXPECT_EQ(footprint.narrow(Drift::either_behind, 4), Drift::shadow_lacks);
+        EXPECT_EQ(footprint.narrow(Drift::either_behind, 1, INT64_MAX), Drift::form);
+        EXPECT_EQ(footprint.narrow(Drift::either_behind, 2, INT64_MAX), Drift::shadow_behind);
+        EXPECT_EQ(footprint.narrow(Drift::either_behind, 4, INT64_MAX), Drift::shadow_lacks);
     }
+}
+
+TEST(PayloadHead, AWriteExplainsAMissingValueOnceItsTtlHasEnded) {
+    Bytes head;
+    Footprint{6, 0, false, 100}.append_to(head);
+    const auto payload = with_a_statement(head);
+    EXPECT_TRUE(equal(split_head(payload).rest, with_a_statement({})));
+    const auto footprint = Footprint::decode(payload).value();
+    EXPECT_EQ(footprint.narrow(Drift::either_behind, 4, 99), Drift::shadow_lacks);
+    EXPECT_EQ(footprint.narrow(Drift::either_behind, 4, 100), Drift::shadow_behind);
+    EXPECT_EQ(footprint.narrow(Drift::either_behind, 1, 100), Drift::form);
 }
 
 TEST(PayloadHead, APayloadMayHaveNone) {
