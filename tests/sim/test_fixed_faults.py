@@ -59,6 +59,12 @@ ROUNDS = {
         "fleet collections counters",
         "create_first:363008 worker:149038 etcd_flaky:520848 run:645609",
     ),
+    "a_login_goes_to_another_node_if_its_node_stops": (23000156, "replicas logins", "node_restarts:377051"),
+    "a_client_with_an_old_password_logs_in_again_right_after_the_source_is_lost": (
+        23000154,
+        "key_only_tables collections statics views batches old_timestamps logins",
+        "create_first:623648 run:510411 run:538699 password_rotates:401048 cluster_rebuilt:87344",
+    ),
     "a_missing_function_is_no_sign_of_older_files": (
         21002635,
         "replicas cold_table",

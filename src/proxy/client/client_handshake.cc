@@ -184,21 +184,28 @@ Task<void> ClientConnection::authenticate(Ptr self, std::int16_t stream, Bytes t
     // State::judged refuses another AUTH_RESPONSE, so only this coroutine uses the attempt.
     ASSERT(self->state_ == State::judged);
     auto attempt = std::move(self->login_attempt_);
-    if (!attempt) {
-        const auto checker = shard.default_primary();
-        auto begun = co_await begin_login(&shard, self->version_, by);
-        if (!begun && shard.default_primary() != checker) {
-            shard.tasks().spawn(authenticate(self, stream, std::move(token)));
-            co_return;
+    // The client's driver cannot choose another node if one stops during the login, so the proxy does. A later round of
+    // SASL depends on its connection. One repetition is the limit, since the token itself may end the connection.
+    const bool is_first_round = !attempt;
+    const auto checker = shard.default_primary();
+    // A stand-in may be unable to check this user, so the login must pass the test above again.
+    const auto begin_again = [&] { shard.tasks().spawn(authenticate(self, stream, std::move(token))); };
+    Result<Bytes> answered = Bytes();
+    for (bool may_repeat = is_first_round;; may_repeat = false) {
+        if (is_first_round) {
+            auto begun = co_await begin_login(&shard, self->version_, by);
+            if (!begun && shard.default_primary() != checker) co_return begin_again();
+            if (!begun) {
+                self->state_ = State::authenticating;
+                self->reply_error(stream, cql::ErrorCode::overloaded, begun.error().what);
+                co_return;
+            }
+            attempt = std::move(begun).value();
         }
-        if (!begun) {
-            self->state_ = State::authenticating;
-            self->reply_error(stream, cql::ErrorCode::overloaded, begun.error().what);
-            co_return;
-        }
-        attempt = std::move(begun).value();
+        answered = co_await attempt->answer(token, by);
+        if (answered || !may_repeat || by.passed(Shard::here().now())) break;
+        if (shard.default_primary() != checker) co_return begin_again();
     }
-    auto answered = co_await attempt->answer(token, by);
     if (!answered) {
         self->state_ = State::authenticating;
         self->reply_error(stream, cql::ErrorCode::server_error, answered.error().what);

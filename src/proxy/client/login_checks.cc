@@ -60,14 +60,24 @@ Task<Result<std::unique_ptr<cluster::LoginAttempt>>> begin_login(ShardServices* 
 }
 
 Task<bool> is_outdated(ShardServices* shard, cluster::LoginPtr login, cql::ProtocolVersion version) {
-    const auto side = shard->default_primary();
-    const bool stands_in = side != routing::primary_of(shard->router()->default_phase());
-    if (stands_in && shard->login_policy().login_on(side, login) != login) co_return false;
-    if (!shard->context().cluster(side).is_connected()) co_return false;
-    const auto by = Deadline::in(Shard::here().clock(), shard->options().request_timeout / 2);
-    const auto verdict =
-        co_await shard->logins().trials.ask(&shard->pool(side), login, version, LoginTrials::kKept, by);
-    co_return verdict == LoginTrials::Verdict::refused;
+    const auto& clock = Shard::here().clock();
+    const auto by = Deadline::in(clock, shard->options().request_timeout / 2);
+    while (true) {
+        const auto side = shard->default_primary();
+        const bool stands_in = side != routing::primary_of(shard->router()->default_phase());
+        if (stands_in && shard->login_policy().login_on(side, login) != login) co_return false;
+        const auto& cluster = shard->context().cluster(side);
+        // A lost cluster gives no verdict, and its stand-in takes over only when the failure detector has reported it.
+        const bool may_be_replaced = shard->may_borrow_schema();
+        const auto soon = may_be_replaced ? by.or_sooner(Deadline::in(clock, login_patience(cluster))) : by;
+        auto verdict = LoginTrials::Verdict::unknown;
+        if (cluster.is_connected())
+            verdict = co_await shard->logins().trials.ask(&shard->pool(side), login, version, LoginTrials::kKept, soon);
+        if (verdict != LoginTrials::Verdict::unknown) co_return verdict == LoginTrials::Verdict::refused;
+        if (!may_be_replaced || by.passed(clock.now()) || shard->tasks().is_closed()) co_return false;
+        const auto has_stand_in = [shard, side] { return shard->default_primary() != side; };
+        co_await shard->fleet_changed().wait_until(soon, has_stand_in);
+    }
 }
 
 Task<std::uint32_t> choose_generation(ShardServices* shard, routing::Side side, cluster::LoginPtr login,
