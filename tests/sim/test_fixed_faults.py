@@ -75,6 +75,12 @@ ROUNDS = {
         "fleet cold_table",
         "standby_begins:399070 writes_fail:93314 wait:445576 wait:979967 proxy_isolated:161447 proxy_isolated:985830",
     ),
+    "a_takeover_after_an_outage_of_etcd_may_verify_every_row": (
+        23001028,
+        "fleet cold_table",
+        "standby_begins:511983 one_side_truncated:913676 proxy_isolated:531853 worker:949179 wait:2779 worker:416872 "
+        "etcd_killed:595953 proxy_isolated:424528",
+    ),
     "a_request_outlasts_the_end_of_a_connection_with_an_old_password": (
         14000779,
         "concurrent_clients logins small_capacities tuning",

@@ -17,6 +17,8 @@ using routing::Side;
 constexpr Seconds kFollowUp{15};
 /// Penumbra doubts the writes of 30 s before the last of its checks, which are 2 s apart.
 constexpr Seconds kRecent{35};
+/// A takeover that has waited for etcd ends this soon, also if its first candidate withdraws.
+constexpr Seconds kTakeover{5};
 /// The verify of one tenant reads more than this.
 constexpr std::size_t kMostColdRows = 80;
 /// The budget that the manual states for one table: 128 points, each with two keys and a row on four replicas.
@@ -54,6 +56,7 @@ void BackgroundChecker::check() {
     check_decoy();
     const bool has_seen_jobs = check_jobs();
     update_explanations(has_seen_jobs);
+    note_takeover();
     check_scans();
 }
 
@@ -125,6 +128,13 @@ void BackgroundChecker::update_explanations(bool has_seen_jobs) {
             !partition->has_unknown_write())
             world_.may_differ.erase(partition);
     }
+}
+
+/// A proxy that has lost contact with etcd cannot rule out that it missed an announcement of the former leader.
+void BackgroundChecker::note_takeover() {
+    if (world_.view.term <= term_) return;
+    term_ = world_.view.term;
+    if (world_.etcd_restarted_at && checked_at_ < *world_.etcd_restarted_at + kTakeover) world_.allow_scans();
 }
 
 /// No client writes the cold table. It may be read again after a command, after the loss of a whole disk, or after a

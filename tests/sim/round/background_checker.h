@@ -24,6 +24,7 @@ class BackgroundChecker {
     bool check_jobs();
     void check_differences(std::uint64_t id, const JobView& job);
     void update_explanations(bool has_seen_jobs);
+    void note_takeover();
     void check_scans();
 
     World& world_;
@@ -36,6 +37,7 @@ class BackgroundChecker {
     Nanos allowed_at_{};                   ///< World::scans_allowed_at at the previous check
     Nanos cold_is_synced_at_{};            ///< Until then a cluster may lose what Penumbra wrote to the cold table.
     Nanos checked_at_{};
+    std::uint64_t term_ = 0;  ///< the highest that a check has seen
     bool may_scan_ = true;
     bool is_looking_up_ = false;         ///< The last range that a job read of the cold table was one token.
     std::size_t cold_rows_read_ = 0;     ///< while no scan was allowed

@@ -143,6 +143,7 @@ void kill_etcd(World& world, Dice& dice) {
     const auto restart = [&world] {
         world.history.note("etcd starts");
         world.deployment.etcd().start();
+        world.etcd_restarted_at = elapsed();
     };
     world.disturbances.begin({"etcd", dice.between(0, 3), restart});
 }

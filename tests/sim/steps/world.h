@@ -133,6 +133,7 @@ class World {
     std::set<const Partition*> ever_differed;          ///< so a repair or a new copy may have other timestamps
     std::set<const Partition*> ever_excused;
     Nanos scans_allowed_at{};
+    std::optional<Nanos> etcd_restarted_at;
     std::int64_t cleaned_until = 0;  ///< the wall clock after the last `cleanup`, in microseconds
     Habits habits;
     std::array<Words, 2> role_statements;  ///< by Side; a rebuilt cluster needs them again

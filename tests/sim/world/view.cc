@@ -99,6 +99,7 @@ std::optional<View> View::fetch(Deployment& deployment) {
                            cli::text(*overview, "status/clusters/target/state")};
     const auto leader = cli::text(*overview, "status/fleet/leader");
     view.leader = leader.substr(0, leader.find(':'));
+    view.term = cli::count(*overview, "status/fleet/term");
     view.pending = cli::count(*overview, "status/journal/owed");
     view.rejected = cli::count(*overview, "status/journal/set_aside");
     const std::chrono::duration<double> age(cli::number(*overview, "status/journal/oldest_owed_seconds"));

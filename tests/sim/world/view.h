@@ -76,6 +76,7 @@ struct View {
     std::vector<RolloutView> rollouts;
     std::array<std::string, 2> cluster_states;  ///< by Side
     std::string leader;                         ///< the host's address, in a fleet
+    std::uint64_t term = 0;                     ///< grows with each change of leader
     std::uint64_t pending = 0;
     std::uint64_t rejected = 0;
     Nanos oldest_pending{};
