@@ -60,7 +60,7 @@ class FencedChange {
     RoutePublisher& routes_;
     Failover& failover_;
     const CleanupLog& cleanups_;
-    StopSignal& stop_;  ///< of the process
+    StopSignal& stop_;             ///< of the process
     WallMicros cancelled_at_ = 0;  ///< of any migration
     SteadyTime step_began_;
     std::string step_times_;

@@ -97,7 +97,7 @@ struct Report {
     ReadCounts read;                                            ///< of a whole scan; add() leaves it
     double sample = 1;                                          ///< the share of the partitions that a verify compares
     std::vector<Difference> samples;                            ///< the first of the differences
-    Extent unequal;  ///< of a whole verify: has every row that it has not found or made equal; add() leaves it
+    Extent unequal;      ///< of a whole verify: has every row that it has not found or made equal; add() leaves it
     Extent schema_only;  ///< the part of `unequal` that it has read equal, in tables whose schemas differ
 
     static constexpr std::size_t kMaxSamples = 100;
