@@ -350,6 +350,9 @@ class Profile2026:
             wanted = [selector[0].name for selector in statement.selectors if selector[0].name in row] or list(row)
             return fixed("SELECT key FROM system.local", dict.fromkeys(wanted, "text"), [[row[one] for one in wanted]])
         if name == "system.truncated":
+            if len(statement.selectors) > 1:  # Penumbra asks for all tables.
+                columns = {"table_uuid": "uuid", "truncated_at": "timestamp"}
+                return fixed(f"SELECT cf_id FROM {_STAND_INS[name]} LIMIT 1", columns, [])
             text = f"SELECT cf_id FROM {_STAND_INS[name]} WHERE cf_id = ? LIMIT 1 ALLOW FILTERING"
             return fixed(text, {"truncated_at": "timestamp"}, [])
         if name == "system.tablets":  # replica/tablets.cc. Each table has one tablet here.

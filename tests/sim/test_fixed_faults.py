@@ -144,6 +144,16 @@ ROUNDS = {
         "",
         "standby_begins:450189 tombstones_purged:249757 cluster_power_loss:169934",
     ),
+    "a_truncate_of_the_shadow_is_noticed_if_late_writes_restore_the_sampled_rows": (
+        23001630,
+        "replicas small_quota",
+        "standby_begins:411 replica_fault:138545 large_values:246555 target_truncated:707452",
+    ),
+    "a_truncate_of_the_shadow_leaves_no_late_write_on_a_single_replica": (
+        23001632,
+        "replicas small_quota",
+        "standby_begins:413 replica_fault:138545 large_values:246557 target_truncated:707452",
+    ),
     "an_emptied_shadow_is_noticed": (44, "prefixes", "create_first:792364 run:63950 target_truncated:131210"),
     "new_replicas_of_the_shadow_get_their_rows": (
         44,

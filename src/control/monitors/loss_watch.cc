@@ -31,6 +31,7 @@ std::string_view name_of(sync::Finding::Finder finder) {
 
 void LossWatch::poll() {
     constexpr Nanos kExplainsFor = Seconds(3600);
+    if (!watches_since_) watches_since_ = Shard::here().clock().wall_micros();
     for (const auto side : routing::kSides) {
         auto& watched = of(side);
         if (!watched.cluster->is_up()) continue;
@@ -66,6 +67,33 @@ void LossWatch::see_replication(Side side) {
         affected += doubt_keyspaces(migration, raised, why) ? 1 : 0;
     }
     if (affected > 0) log_.warn(why + "; a verify at ALL gives them their rows", {kv("migrations", affected)});
+}
+
+void LossWatch::see_truncation(const sync::Finding& finding) {
+    if (INJECT("control.ignore_truncate")) return;
+    const auto why = fmt::format("{}.{} was truncated on the {} alone", finding.table.first, finding.table.second,
+                                 routing::to_string(routing::other(finding.primary)));
+    std::size_t affected = 0;
+    for (const auto id : finding.scopes) {
+        const auto* migration = book_.find(id);
+        if (!migration || !routing::is_shadowed(migration->phase) ||
+            routing::primary_of(migration->phase) != finding.primary || migration->sync.is_primary_suspect())
+            continue;
+        const auto& record = migration->sync;
+        auto& doubted_at = truncations_[{id, finding.table}];
+        // A verify of other rows renews the proof too. Its time therefore counts only for what an earlier process saw.
+        const auto known_until =
+            std::max({doubted_at, migration->shadow_since.value_or(0), record.switched_at.value_or(0),
+                      record.full_verify ? record.full_verify->started_at : WallMicros{0},
+                      std::min(record.proven_at.value_or(0), *watches_since_)});
+        if (*finding.truncated_at <= known_until) continue;
+        // Each node has recorded its own time.
+        doubted_at = std::max(*finding.truncated_at, finding.read_at);
+        ++affected;
+        // A write that was under way may remain on a single replica, and no hint completes it.
+        doubt_replicas(id, why, sync::Extent::of_table(finding.table), false);
+    }
+    if (affected > 0) log_.warn(why + "; Penumbra compares the table", {kv("migrations", affected)});
 }
 
 bool LossWatch::doubt_keyspaces(const Migration& migration, const std::set<std::string>& keyspaces,
@@ -107,6 +135,7 @@ void LossWatch::note(const sync::Finding& finding) {
     // A gap that outlasts a verify is found again within this time.
     constexpr WallMicros kAfterVerify = Micros(Seconds(300)).count();
     poll();
+    if (finding.truncated_at) return see_truncation(finding);
     const auto shadow = routing::other(finding.primary);
     if (finding.may_be_hinted && !has_new_ring(shadow)) return;
     const auto table = finding.table.first + "." + finding.table.second;

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <utility>
@@ -51,6 +52,7 @@ class LossWatch {
 
     Watched& of(routing::Side side) { return sides_[static_cast<std::size_t>(side)]; }
     void see_replication(routing::Side side);
+    void see_truncation(const sync::Finding& finding);
     /// Whether a read at ALL gives the table's rows to the replicas that lack them.
     bool repairs_on_read(routing::Side side, const TableName& table);
     void doubt_replicas(routing::ScopeId id, std::string why, sync::Extent rows, bool needs_operator);
@@ -64,6 +66,9 @@ class LossWatch {
     const Sample sample_;
     /// Tables that a verify at ALL has had to heal since the ring last changed.
     std::set<std::pair<routing::ScopeId, TableName>> healed_;
+    /// When a TRUNCATE last put the table in doubt.
+    std::map<std::pair<routing::ScopeId, TableName>, WallMicros> truncations_;
+    std::optional<WallMicros> watches_since_;
     /// Counts the findings that were dropped because their primary was not checked for restarts.
     std::map<routing::ScopeId, std::uint64_t> unjudged_;
     Log log_{"control"};

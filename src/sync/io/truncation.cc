@@ -5,6 +5,40 @@
 
 namespace penumbra::sync {
 
+namespace {
+
+Status add(Truncations& into, cql::CellView table, cql::CellView record) {
+    // The record ends with the time. Cassandra puts a position in the commit log before it.
+    if (!table.has_value() || !record.has_value() || record.bytes().size() < 8) return ok();
+    TRY(const auto id, cql::decode_uuid(table.bytes()));
+    TRY(const auto millis, cql::decode_bigint(record.bytes().last(8)));
+    into[id] = millis;
+    return ok();
+}
+
+Result<Truncations> decode_rows(const cql::Rows& rows) {
+    Truncations all;
+    for (const auto row : rows) {
+        TRY(add(all, row["table_uuid"], row["truncated_at"]));
+    }
+    return all;
+}
+
+Result<Truncations> decode_map(const cql::Rows& rows) {
+    Truncations all;
+    if (rows.empty() || !rows[0]["truncated_at"].has_value()) return all;
+    cql::Elements entries(*rows.columns()[0].type, rows[0]["truncated_at"].bytes());
+    for (cql::Element key, value;;) {
+        TRY(const bool has_key, entries.next(key));
+        if (!has_key) return all;
+        TRY(const bool has_value, entries.next(value));
+        if (!has_value) return all;
+        TRY(add(all, key.value, value.value));
+    }
+}
+
+}  // namespace
+
 Task<Result<std::optional<std::int64_t>>> last_truncation(SelectOnNode select, bool is_scylla, std::string keyspace,
                                                           std::string table) {
     std::vector<cql::Cell> name{cql::encode_text(keyspace), cql::encode_text(table)};
@@ -22,14 +56,17 @@ Task<Result<std::optional<std::int64_t>>> last_truncation(SelectOnNode select, b
         CO_TRY(const auto millis, std::move(at));
         co_return millis;
     }
-    AWAIT_VALUE(const auto rows,
-                select("SELECT truncated_at FROM system.local WHERE key = 'local'", std::vector<cql::Cell>()));
-    if (rows.empty() || !rows[0]["truncated_at"].has_value()) co_return std::nullopt;
-    CO_TRY(const auto entry, cql::map_entry(*rows.columns()[0].type, rows[0]["truncated_at"].bytes(), id));
-    // A position in the commit log, and then the time.
-    if (!entry.has_value() || entry.bytes().size() < 8) co_return std::nullopt;
-    CO_TRY(const auto millis, cql::decode_bigint(entry.bytes().last(8)));
-    co_return millis;
+    CO_TRY(const auto uuid, cql::decode_uuid(id));
+    AWAIT_VALUE(const auto all, last_truncations(std::move(select), false));
+    if (!all.contains(uuid)) co_return std::nullopt;
+    co_return all.at(uuid);
+}
+
+Task<Result<Truncations>> last_truncations(SelectOnNode select, bool is_scylla) {
+    const std::string text = is_scylla ? "SELECT table_uuid, truncated_at FROM system.truncated"
+                                       : "SELECT truncated_at FROM system.local WHERE key = 'local'";
+    AWAIT_VALUE(const auto rows, select(text, std::vector<cql::Cell>()));
+    co_return is_scylla ? decode_rows(rows) : decode_map(rows);
 }
 
 }  // namespace penumbra::sync

@@ -19,8 +19,6 @@ namespace {
 
 /// A client's write of a moment ago may carry the time of a clock that is behind.
 constexpr std::int64_t kStillMoving = 10'000'000;
-/// Both clusters are emptied one after the other when clients say TRUNCATE.
-constexpr std::int64_t kOneTruncate = 60'000;  // ms
 constexpr std::size_t kLastAttempt = marker_times(0).size() - 1;
 
 /// Returns whether a deletion may have the timestamp at which shadowing began. A job waits for that: the row may be

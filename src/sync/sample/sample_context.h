@@ -14,7 +14,7 @@
 
 namespace penumbra::sync {
 
-/// Confirmed differences in one table.
+/// Confirmed differences in one table, or its TRUNCATE on the shadow alone.
 struct Finding {
     enum class Finder : std::uint8_t { sample, continuous_verify, write_audit, shadow_read };
 
@@ -29,6 +29,8 @@ struct Finding {
     bool shadow_only_lacks = false;   ///< the shadow has nothing in those rows that the primary lacks
     bool replicas_lack_rows = false;  ///< that a quorum of the shadow has
     bool may_be_hinted = false;       ///< those rows are so new that a replica which was down may still get them
+    /// In microseconds, by a node's clock. Each sample reports that TRUNCATE again, and has compared no row for it.
+    std::optional<std::int64_t> truncated_at = std::nullopt;
 };
 
 /// What the samples need of the rest of the process. The functions are called on the scanner's shard.

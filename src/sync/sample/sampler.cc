@@ -1,10 +1,12 @@
 #include "sync/sample/sampler.h"
 
 #include <algorithm>
+#include <array>
 #include <cmath>
 #include <utility>
 
 #include "base/inject.h"
+#include "sync/io/truncation.h"
 #include "sync/rows/schema_check.h"
 #include "sync/sample/continuous_verify.h"
 #include "sync/sample/table_sample.h"
@@ -54,6 +56,51 @@ Task<bool> is_being_dropped(const SampleContext* context, SampleReads* reads, Ex
     const auto by = Deadline::in(Shard::here().clock(), reads->options.request_timeout);
     const bool has_gone = co_await context->evidence.clusters_changed->wait_until(by, is_gone, &reads->stop);
     co_return has_gone;
+}
+
+/// `recorded` is by Side.
+void report_truncation(const SampleContext& context, const SamplePass& pass, const Extent::TableName& name,
+                       const std::array<Truncations, 2>& recorded) {
+    const auto millis_on = [&](routing::Side side) -> std::int64_t {
+        const auto schema = context.clusters.of(side).schema();
+        const auto* table = schema ? schema->table(name.first, name.second) : nullptr;
+        const auto& all = recorded[static_cast<std::size_t>(side)];
+        return table != nullptr && all.contains(table->id) ? all.at(table->id) : 0;
+    };
+    for (const auto primary : routing::kSides) {
+        const auto millis = millis_on(routing::other(primary));
+        if (millis < millis_on(primary) + kOneTruncate) continue;
+        std::set<routing::ScopeId> scopes;
+        pass.router->table(name.first, name.second).for_each([&](const routing::Route& route) {
+            if (routing::primary_of(route.phase) == primary && pass.scopes.contains(route.scope))
+                scopes.insert(route.scope);
+        });
+        if (scopes.empty()) continue;
+        Finding finding{Finding::Finder::sample, {scopes.begin(), scopes.end()}, primary, pass.began_at, name};
+        finding.truncated_at = millis * 1000;
+        context.found(std::move(finding));
+    }
+}
+
+/// The picked rows may not show a TRUNCATE: later writes bring them back, and late ones to single replicas. A cluster
+/// that refuses this read leaves the sample complete, because the rows show most losses.
+Task<Status> find_truncations(const SampleContext* context, SamplePass* pass, std::vector<Extent::TableName> tables) {
+    auto options = pass->reads.options;
+    options.budgets.clear();
+    Report report;
+    std::array<Truncations, 2> recorded;
+    for (const auto side : routing::kSides) {
+        Requester cluster(context->clusters.of(side), side, options, pass->reads.stop, report);
+        const SelectOnNode select = [&cluster](std::string text, std::vector<cql::Cell> values) {
+            return cluster.read(std::move(text), std::move(values), {}, 0, cql::Consistency::one);
+        };
+        auto asking = last_truncations(select, cluster.session().is_scylla());
+        auto all = co_await std::move(asking);
+        if (!all) co_return ok();
+        recorded[static_cast<std::size_t>(side)] = std::move(all).value();
+    }
+    for (const auto& name : tables) report_truncation(*context, *pass, name, recorded);
+    co_return ok();
 }
 
 }  // namespace
@@ -197,7 +244,8 @@ Task<Status> Sampler::sweep(SamplePass* pass, Tables tables, std::size_t points)
     constexpr std::size_t kTablesAtOnce = 64;
     pass->points = points;
     std::vector<Task<Status>> workers;
-    workers.reserve(kTablesAtOnce);
+    workers.reserve(kTablesAtOnce + 1);
+    if (!tables.empty()) workers.push_back(find_truncations(&context_, pass, tables));
     for (std::size_t i = 0; i < std::min(kTablesAtOnce, tables.size()); ++i)
         workers.push_back(sample_next_tables(pass, &tables));
     running_.insert(&pass->reads.stop);

@@ -45,6 +45,15 @@ class Stock {
             bucket, id));
     }
     void truncate(Side side) { world_.site(side).execute("TRUNCATE shop.stock"); }
+    /// Empties the target so that only the sampled rows show it. A TRUNCATE of both clusters raises no doubt.
+    void lose_files() {
+        const auto keys = world_.site(Side::source).cluster().read("SELECT tenant_id, bucket, id FROM shop.stock");
+        for (const auto side : routing::kSides) truncate(side);
+        for (const auto& key : keys.value().rows) {
+            put(Side::source, cql::decode_int(*key[1]).value(), cql::decode_int(*key[2]).value(),
+                cql::decode_text(*key[0]).value());
+        }
+    }
     std::size_t rows_on(Side side) { return world_.site(side).cluster().read(kSelect).value().rows.size(); }
     /// The fewest rows that a read at ONE through any node of the target returns.
     std::size_t rows_at_one(const char* select = kSelect) {
@@ -100,6 +109,23 @@ TEST(Sample, ATruncatedShadowLosesItsProofAndWaitsForTheOperator) {
         EXPECT_EQ(stock.rows_on(Side::target), 10U);
         succeed(scenario.world(), {"verify", "acme", "--repair", "--in-doubt"});
         EXPECT_EQ(stock.rows_on(Side::target), 30U);
+        EXPECT_TRUE(stock.switches());
+    });
+}
+
+TEST(Sample, ATruncateThatNoSampledRowShowsCostsOneVerify) {
+    Scenario::play({}, [](Scenario& scenario) {
+        Stock stock(scenario, 1);
+        stock.put(Side::source, 0, 2);
+        stock.prove();
+        std::this_thread::sleep_for(Seconds(1));
+        stock.truncate(Side::target);
+        for (const int id : {0, 2}) stock.put(Side::target, 0, id);
+        stock.await_doubt();
+        std::this_thread::sleep_for(Seconds(5));
+        succeed(scenario.world(), {"verify", "acme", "--repair", "--in-doubt"});
+        EXPECT_EQ(stock.rows_on(Side::target), 3U);
+        stock.expect_rest();
         EXPECT_TRUE(stock.switches());
     });
 }
@@ -173,7 +199,7 @@ TEST(Sample, ALostPerCentOfTheRingIsFoundWhole) {
         ASSERT_GT(lost.value().rows.size(), 3U);
         // Without tombstones, as after the loss of files.
         const auto kept = stock.target().cluster().read("SELECT DISTINCT tenant_id, bucket FROM shop.stock");
-        stock.truncate(Side::target);
+        stock.lose_files();
         for (const auto& key : kept.value().rows) {
             if (std::ranges::count(lost.value().rows, key) > 0) continue;
             for (const int id : {0, 1}) stock.put(Side::target, cql::decode_int(*key[1]).value(), id);
@@ -191,7 +217,7 @@ TEST(Sample, ATenantThatIsRareOnTheSourceIsSampledByRememberedKeys) {
         for (int bucket = 0; bucket < 5000; ++bucket) stock.put(Side::source, bucket, 0, "birch");
         stock.prove();
         std::this_thread::sleep_for(Seconds(25));
-        stock.truncate(Side::target);
+        stock.lose_files();
         stock.await_doubt();
     });
 }
