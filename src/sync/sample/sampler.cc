@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <cmath>
+#include <functional>
 #include <utility>
 
 #include "base/inject.h"
@@ -82,9 +83,10 @@ void report_truncation(const SampleContext& context, const SamplePass& pass, con
     }
 }
 
-/// The picked rows may not show a TRUNCATE: later writes bring them back, and late ones to single replicas. A cluster
-/// that refuses this read leaves the sample complete, because the rows show most losses.
-Task<Status> find_truncations(const SampleContext* context, SamplePass* pass, std::vector<Extent::TableName> tables) {
+/// The picked rows may not show a TRUNCATE: later writes bring them back, and late ones to single replicas. A failed
+/// read goes to `warn` and leaves the sample complete, because the rows show most losses.
+Task<Status> find_truncations(const SampleContext* context, SamplePass* pass, std::vector<Extent::TableName> tables,
+                              const std::function<void(const Error&)>* warn) {
     auto options = pass->reads.options;
     options.budgets.clear();
     Report report;
@@ -96,7 +98,10 @@ Task<Status> find_truncations(const SampleContext* context, SamplePass* pass, st
         };
         auto asking = last_truncations(select, cluster.session().is_scylla());
         auto all = co_await std::move(asking);
-        if (!all) co_return ok();
+        if (!all) {
+            (*warn)(all.error());
+            co_return ok();
+        }
         recorded[static_cast<std::size_t>(side)] = std::move(all).value();
     }
     for (const auto& name : tables) report_truncation(*context, *pass, name, recorded);
@@ -245,7 +250,10 @@ Task<Status> Sampler::sweep(SamplePass* pass, Tables tables, std::size_t points)
     pass->points = points;
     std::vector<Task<Status>> workers;
     workers.reserve(kTablesAtOnce + 1);
-    if (!tables.empty()) workers.push_back(find_truncations(&context_, pass, tables));
+    const std::function<void(const Error&)> warn_of_records = [this](const Error& error) {
+        warn("cannot read when tables were truncated; only the sampled rows can show a TRUNCATE", error);
+    };
+    if (!tables.empty()) workers.push_back(find_truncations(&context_, pass, tables, &warn_of_records));
     for (std::size_t i = 0; i < std::min(kTablesAtOnce, tables.size()); ++i)
         workers.push_back(sample_next_tables(pass, &tables));
     running_.insert(&pass->reads.stop);
