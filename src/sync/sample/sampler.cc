@@ -245,15 +245,10 @@ Task<Status> Sampler::sample_next_tables(SamplePass* pass, Tables* left) {
     co_return all;
 }
 
-Task<Status> Sampler::sweep(SamplePass* pass, Tables tables, std::size_t points) {
+Task<Status> Sampler::sweep(SamplePass* pass, Tables tables, std::size_t points, std::vector<Task<Status>> workers) {
     constexpr std::size_t kTablesAtOnce = 64;
     pass->points = points;
-    std::vector<Task<Status>> workers;
-    workers.reserve(kTablesAtOnce + 1);
-    const std::function<void(const Error&)> warn_of_records = [this](const Error& error) {
-        warn("cannot read when tables were truncated; only the sampled rows can show a TRUNCATE", error);
-    };
-    if (!tables.empty()) workers.push_back(find_truncations(&context_, pass, tables, &warn_of_records));
+    workers.reserve(workers.size() + kTablesAtOnce);
     for (std::size_t i = 0; i < std::min(kTablesAtOnce, tables.size()); ++i)
         workers.push_back(sample_next_tables(pass, &tables));
     running_.insert(&pass->reads.stop);
@@ -278,14 +273,21 @@ Task<Status> Sampler::run_pass(PassPtr pass, SampleSize size) {
     const bool has_time = pass->reads.is_paced || pass->precedes_switch;
     if (has_time) pass->rows_per_partition = rows_for(*pass, tables, size);
     const bool follows_loss = pass->lost_token.has_value();
-    auto sampled = co_await sweep(pass.get(), tables, points);
+    const std::function<void(const Error&)> warn_of_records = [this](const Error& error) {
+        warn("cannot read when tables were truncated; only the sampled rows can show a TRUNCATE", error);
+    };
+    std::vector<Task<Status>> beside;
+    if (!tables.empty()) beside.push_back(find_truncations(&context_, pass.get(), tables, &warn_of_records));
+    auto sweeping = sweep(pass.get(), tables, points, std::move(beside));
+    auto sampled = co_await std::move(sweeping);
     // The next sample looks for a new loss in all tables, which is more urgent than the largest ones.
     if (pass->reads.is_paced && pass->has_loss && !follows_loss) co_return sampled;
     const bool adds_largest = has_time && points < kRangePoints && !INJECT("sync.sample_tables_alike");
     auto largest = adds_largest ? thin_tables(std::move(tables), points) : Tables();
     const auto left_thin = largest.size() - std::min(largest.size(), kLargestTables);
     largest.resize(largest.size() - left_thin);
-    auto more = co_await sweep(pass.get(), std::move(largest), kRangePoints);
+    auto sweeping_largest = sweep(pass.get(), std::move(largest), kRangePoints, {});
+    auto more = co_await std::move(sweeping_largest);
     if (!sampled || !more || !pass->reads.is_paced) co_return sampled ? more : sampled;
 
     auto& reach = *options_.reach;

@@ -72,7 +72,8 @@ class Sampler {
     PassPtr new_pass(WatchedScopes scopes, SampleSize size, bool is_paced) const;
     Task<Status> run_pass(PassPtr pass, SampleSize size);
     Task<Status> sample_next_tables(SamplePass* pass, Tables* left);
-    Task<Status> sweep(SamplePass* pass, Tables tables, std::size_t points);
+    /// `workers` run beside the reads of the tables.
+    Task<Status> sweep(SamplePass* pass, Tables tables, std::size_t points, std::vector<Task<Status>> workers);
     Task<void> finish_check(PassPtr pass, SampleSize size, OneShot<Status> outcome);
     Task<void> keep_sampling();
     Task<void> keep_verifying();
