@@ -23,9 +23,7 @@ std::optional<std::int64_t> first_expiry(const ClientRequest& request, const Wri
     for (const auto& piece : request.pieces) {
         if (!piece.plan->may_expire) continue;
         for (const auto& part : piece.plan->parts) {
-            const auto given = part.ttl ? part.ttl->in(piece.values) : std::nullopt;
-            const Seconds ttl(given && given->size() == 4 ? load_be<std::int32_t>(given->data())
-                                                          : part.default_ttl.value_or(0));
+            const Seconds ttl(ttl_in(part.ttl, piece.values, part.default_ttl.value_or(0)));
             if (ttl > Seconds(0)) least = std::min(least.value_or(ttl), ttl);
         }
     }

@@ -34,8 +34,7 @@ bool writes_only_statics(const cql::Statement& statement, const cql::Table& tabl
 std::optional<std::int32_t> CellRemoval::seconds_until(const cql::ValuesView& values) const {
     const auto is_null = [](const cql::BoundValue& bound) { return bound.value.is_null(); };
     if (removes_always || std::any_of(values.begin(), values.end(), is_null)) return 0;
-    const auto given = ttl ? ttl->in(values) : std::nullopt;
-    const auto seconds = given && given->size() == 4 ? load_be<std::int32_t>(given->data()) : default_ttl;
+    const auto seconds = ttl_in(ttl, values, default_ttl);
     return seconds > 0 ? std::optional(seconds) : std::nullopt;
 }
 

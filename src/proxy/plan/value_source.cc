@@ -35,6 +35,11 @@ const cql::Term* token_argument(const cql::Statement& statement, std::string_vie
 
 }  // namespace
 
+std::int32_t ttl_in(const std::optional<ValueSource>& ttl, const cql::ValuesView& values, std::int32_t default_ttl) {
+    const auto given = ttl ? ttl->in(values) : std::nullopt;
+    return given && given->size() == 4 ? load_be<std::int32_t>(given->data()) : default_ttl;
+}
+
 std::optional<BytesView> ValueSource::decode(const cql::ValuesView& values) const {
     const auto cell =
         values.named() ? values.by_name(marker_name).value_or(cql::BoundValue{}).value : positional(values);

@@ -45,6 +45,9 @@ struct ValueSource {
     std::optional<BytesView> decode(const cql::ValuesView& values) const;
 };
 
+/// The TTL of a write, in seconds. It is the table's default if the write gives none.
+std::int32_t ttl_in(const std::optional<ValueSource>& ttl, const cql::ValuesView& values, std::int32_t default_ttl);
+
 /// The values of `column IN (a, b)` or `column IN ?`.
 struct ValueList {
     std::vector<ValueSource> sources;
