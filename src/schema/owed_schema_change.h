@@ -7,12 +7,17 @@
 #include <string_view>
 
 #include "base/result.h"
+#include "cluster/identity.h"
 #include "cql/types/uuid.h"
 #include "routing/phase.h"
 
 namespace penumbra::schema {
 
-struct SentRoleChange;
+/// What a pending change needs to run as its client.
+struct SentChange {
+    std::string text;         ///< of a role change, with its password
+    cluster::LoginPtr login;  ///< on the cluster that lacks the change
+};
 
 /// A schema change, a role change or a TRUNCATE that one cluster is being asked for and the other one has not got yet.
 struct OwedSchemaChange {
@@ -32,7 +37,7 @@ struct OwedSchemaChange {
     cql::Uuid primary_table, other_table;
     bool in_flight = false;  ///< a client's request sees to it; not stored
     /// Only in the process that got the statement from its client; not stored.
-    std::shared_ptr<const SentRoleChange> sent = nullptr;
+    std::shared_ptr<const SentChange> sent = nullptr;
 
     /// See StoredRoleChange.
     bool is_role_change() const { return statement.starts_with("AS '"); }

@@ -11,12 +11,6 @@
 // What the proxy and RoleReplay share about a change of roles or grants for the second cluster.
 namespace penumbra::schema {
 
-/// The statement with its password, and its client's login on the cluster that lacks it.
-struct SentRoleChange {
-    std::string text;
-    cluster::LoginPtr login;
-};
-
 /// The `statement` of a pending role change: `AS 'sender' ALTER ROLE app WITH HASHED PASSWORD = '…'`. That is no CQL,
 /// so an earlier release, which would not check the sender's rights, cannot run it.
 struct StoredRoleChange {

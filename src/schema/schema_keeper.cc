@@ -23,6 +23,8 @@ using State = OwedSchemaChange::State;
 
 namespace {
 
+constexpr int kMostTries = 8;  ///< of a change that a connected cluster does not take
+
 /// The part before the blank is the table's id: another one is another table. A dropped column counts only once it is
 /// back, because no read shows its values until then.
 std::string identity_of(const cql::Table& table) {
@@ -235,7 +237,6 @@ std::set<std::string> SchemaKeeper::columns_added_later(const OwedSchemaChange& 
 }
 
 Task<SchemaKeeper::Paid> SchemaKeeper::pay(OwedSchemaChange change) {
-    constexpr int kMostTries = 8;
     const auto to = change.to;
     const auto from = routing::other(to);
     const cql::OwnedStatement statement(change.statement);
@@ -307,7 +308,7 @@ Task<SchemaKeeper::Paid> SchemaKeeper::pay(OwedSchemaChange change) {
                (drops && is_other(*there.value(), change.other_table))) {
         made.record.changes.push_back({"not sent", "the cluster already has this change"});
     } else {
-        made = co_await make_unless_shared(to, std::move(text), change.keyspace);
+        made = co_await make_unless_shared(&change, std::move(text));
         made.record.statement = change.statement;
         if (made.not_taken && !context_.cluster(to).is_connected()) co_return Paid::not_now;
         if (made.not_taken && ++tries_[change.id] < kMostTries) {
@@ -338,15 +339,33 @@ Task<SchemaKeeper::Paid> SchemaKeeper::pay(OwedSchemaChange change) {
     co_return Paid::refused;
 }
 
-Task<MadeThere> SchemaKeeper::make_unless_shared(Side to, std::string text, std::string keyspace) {
+Task<std::optional<MadeThere>> SchemaKeeper::create_as_client(const OwedSchemaChange* change, std::string text) {
+    if (!change->sent || tries_[change->id] >= kMostTries / 2 || INJECT("schema.create_without_client"))
+        co_return std::nullopt;
+    const auto client = context_.cluster(change->to).session(change->sent->login);
+    std::optional<Endpoint> node;
+    auto made = co_await make_there(client.get(), context_.ddl[static_cast<std::size_t>(change->to)], std::move(text),
+                                    change->keyspace, context_.schema_timeout, &node);
+    if (made.is_made() || (made.not_taken && !made.is_login_refused)) co_return made;
+    co_return std::nullopt;
+}
+
+Task<MadeThere> SchemaKeeper::make_unless_shared(const OwedSchemaChange* change, std::string text) {
+    const auto to = change->to;
+    const auto& keyspace = change->keyspace;
     const cql::OwnedStatement statement(text);
     Result<std::string> why = std::string();
     if (to == Side::target) why = co_await removal_refusal(context_.check_removal, &*statement, keyspace);
     MadeThere made;
     if (why && why.value().empty()) {
-        std::optional<Endpoint> node;
-        made = co_await make_there(&session(to), context_.ddl[static_cast<std::size_t>(to)], std::move(text), keyspace,
-                                   context_.schema_timeout, &node);
+        auto created = co_await create_as_client(change, text);
+        if (created) {
+            made = std::move(*created);
+        } else {
+            std::optional<Endpoint> node;
+            made = co_await make_there(&session(to), context_.ddl[static_cast<std::size_t>(to)], std::move(text),
+                                       keyspace, context_.schema_timeout, &node);
+        }
         // The next pending change depends on this one: a CREATE is not sent while the schema shows the dropped table.
         // So do writes: a node that lacks the change would apply the former default TTL.
         if (made.is_made()) co_await await_agreement(&session(to), context_.cluster(to).topology());

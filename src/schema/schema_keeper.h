@@ -68,7 +68,9 @@ class SchemaKeeper {
     /// False: the cluster takes nothing now.
     Task<bool> pay_all(Side to);
     Task<Paid> pay(OwedSchemaChange change);
-    Task<MadeThere> make_unless_shared(Side to, std::string text, std::string keyspace);
+    Task<MadeThere> make_unless_shared(const OwedSchemaChange* change, std::string text);
+    /// Runs a CREATE as its client, to whom the server gives all permissions. Nothing if Penumbra's user has to run it.
+    Task<std::optional<MadeThere>> create_as_client(const OwedSchemaChange* change, std::string text);
     /// The columns of a pending ALTER TABLE .. DROP that a later pending change adds again.
     std::set<std::string> columns_added_later(const OwedSchemaChange& drop) const;
     /// False: what has to be resynced is not on disk yet.

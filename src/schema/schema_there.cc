@@ -136,6 +136,7 @@ Task<MadeThere> make_there(cluster::Session* there, cql::ddl::Options options, s
         record.outcome = Outcome::failed;
         record.error = cluster::error_text(reply);
         made.not_taken = is_not_taken(reply);
+        made.is_login_refused = !reply && cql::has_code(reply.error(), cql::ErrorCode::bad_credentials);
         break;
     }
     if (record.outcome == Outcome::failed && !made.not_taken) {

@@ -17,6 +17,7 @@ struct MadeThere {
     SchemaChangeRecord record;
     /// It was not refused: the cluster was not reached, or takes nothing now. The same again may work.
     bool not_taken = false;
+    bool is_login_refused = false;  ///< the reason for `not_taken`
     bool is_made() const {
         return record.outcome == SchemaChangeRecord::Outcome::same ||
                record.outcome == SchemaChangeRecord::Outcome::translated ||

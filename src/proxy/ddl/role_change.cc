@@ -145,7 +145,7 @@ Task<std::optional<Unmirrored>> mirror_role_change(ShardServices* shard, ClientP
     if (failure.is_pending && !INJECT("proxy.forget_role_change")) {
         schema::OwedSchemaChange change;
         change.to = other;
-        change.sent = std::make_shared<const schema::SentRoleChange>(schema::SentRoleChange{std::move(text), login});
+        change.sent = std::make_shared<const schema::SentChange>(schema::SentChange{std::move(text), login});
         failure.id = co_await leave_role_pending(shard, client, std::move(change), std::move(sender_hash), outcome.why);
     }
     co_return failure;

@@ -94,6 +94,11 @@ struct Work {
         primary = is_complete ? routing::Side::target : router.metadata_side();
         wanted_there = !is_complete && !router.is_retired(there());
     }
+    /// A server gives the creator of a keyspace or table all permissions on it. So the client's user creates it on both
+    /// clusters, if it may.
+    bool has_creator() const {
+        return created == cql::SchemaStatement::Object::keyspace || created == cql::SchemaStatement::Object::table;
+    }
     bool is_authority_there() const { return shard->router()->has_rows_on(there(), subject.keyspace, subject.name); }
 
     routing::Side there() const { return routing::other(primary); }
@@ -276,12 +281,10 @@ void Work::report(schema::SchemaChangeRecord record, std::uint64_t id) const {
     context().schema_changes->add(std::move(record));
 }
 
-/// A server gives the creator of a keyspace or table all permissions on it. So the client's user creates it on both
-/// clusters, if it may.
 Task<schema::MadeThere> Work::repeat_for_client(const Work* work, sync::Acceptance accepted, std::string text) {
     const auto timeout = work->shard->options().schema_timeout;
     cluster::LoginPtr creator;
-    if (work->created == cql::SchemaStatement::Object::keyspace || work->created == cql::SchemaStatement::Object::table)
+    if (work->has_creator())
         creator = co_await permitted_login(work->shard, work->client, work->there(), &*work->statement, work->subject);
     if (creator) {
         const auto session = work->cluster(work->there()).session(creator);
@@ -337,6 +340,8 @@ Task<std::optional<Bytes>> Work::follow(const Work* work, sync::Acceptance accep
     if (made.not_taken || (!made.is_made() && cql::ddl::is_kept(*work->statement) && !work->alters_missing_table())) {
         change.state = made.not_taken ? State::owed : State::refused;
         change.error = made.record.error;
+        if (auto login = work->client->identity().login(work->there(), Role::primary); login && work->has_creator())
+            change.sent = std::make_shared<const schema::SentChange>(schema::SentChange{{}, std::move(login)});
         co_await leave_pending(work, std::move(change));
     } else {
         co_await work->context().owed_schema->settle(change.id);

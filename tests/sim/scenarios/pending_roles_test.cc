@@ -153,6 +153,42 @@ TEST(PendingRoles, ACreatorKeepsItsRoleAcrossARestart) {
     });
 }
 
+TEST(PendingRoles, ACreatorGetsItsRightsOnAClusterThatWasDown) {
+    Scenario::play({"logins"}, [](Scenario& scenario) {
+        auto& target = scenario.world().site(Side::target);
+        scenario.world().site(Side::source).execute("GRANT CREATE ON ALL KEYSPACES TO " + kReader);
+        scenario.world().site(Side::source).execute("CREATE ROLE billing");
+        begin_without(scenario, Side::target);
+        target.execute("CREATE TABLE shop.theirs (code text PRIMARY KEY)");
+        send_as(scenario, kReader,
+                {"CREATE KEYSPACE mine WITH replication = {'class': 'NetworkTopologyStrategy', 'datacenter1': 1}",
+                 "CREATE TABLE shop.coupons (code text PRIMARY KEY)", "GRANT MODIFY ON shop.coupons TO billing",
+                 "CREATE TABLE IF NOT EXISTS shop.theirs (code text PRIMARY KEY)"});
+        send_as(scenario, kAdmin, {"CREATE TABLE mine.notes (id int PRIMARY KEY)"});
+        regain(scenario, Side::target);
+        EXPECT_TRUE(target.cluster().allows(kReader, Right::modify, "mine", "notes"));
+        EXPECT_TRUE(target.cluster().allows(kReader, Right::modify, "shop", "coupons"));
+        EXPECT_TRUE(target.cluster().allows("billing", Right::modify, "shop", "coupons"));
+        EXPECT_FALSE(target.cluster().allows(kReader, Right::modify, "shop", "theirs"));
+    });
+}
+
+TEST(PendingRoles, AClusterGetsAPendingTableFromAClientThatItRefuses) {
+    for (const std::string refusal :
+         {"REVOKE CREATE ON ALL KEYSPACES FROM reader", "ALTER ROLE reader WITH LOGIN = false"}) {
+        Scenario::play({"logins"}, [&refusal](Scenario& scenario) {
+            auto& target = scenario.world().site(Side::target);
+            scenario.world().site(Side::source).execute("GRANT CREATE ON ALL KEYSPACES TO " + kReader);
+            begin_without(scenario, Side::target);
+            target.execute(refusal);
+            send_as(scenario, kReader, {"CREATE TABLE shop.coupons (code text PRIMARY KEY)"});
+            regain(scenario, Side::target);
+            EXPECT_TRUE(target.cluster().catalog().table("shop", "coupons")) << refusal;
+            EXPECT_FALSE(target.cluster().allows(kReader, Right::modify, "shop", "coupons")) << refusal;
+        });
+    }
+}
+
 TEST(PendingRoles, ALongBacklogKeepsNoClientOut) {
     Scenario::play({"logins"}, [](Scenario& scenario) {
         const Words changes{"REVOKE MODIFY ON shop.orders FROM reader", "GRANT MODIFY ON shop.orders TO reader"};
