@@ -181,6 +181,13 @@ class Transition {
                .is_of_replicas = true});
     }
 
+    /// Samples find empty replicas, but they skip a table that is wholly in doubt. A first verify is exempt, because
+    /// workers take no verify at ALL. The samples after it find any copied row that a replica lacks.
+    void operator()(const event::ShadowRingChanged& /*change*/) {
+        if (!sync_.full_verify) return;
+        sync_.doubts.update([](Doubt& one) { one.is_of_replicas |= has_whole_table(one.rows); });
+    }
+
     void operator()(const event::TableChanged& change) { doubt(Cause::unknown, change.why, change.rows); }
 
     void operator()(const event::WriterDied& death) {

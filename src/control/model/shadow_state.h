@@ -99,6 +99,9 @@ struct ReplicasLackRows {
     bool needs_operator = false;  ///< reads do not repair these replicas
 };
 
+/// Nodes have joined or left the shadow, so some of its replicas may be empty.
+struct ShadowRingChanged {};
+
 /// A table appeared, disappeared or lost a column without a client's statement through Penumbra.
 struct TableChanged {
     std::string why;
@@ -149,11 +152,12 @@ struct PurposeChanged {
 
 }  // namespace event
 
-using Event = std::variant<event::PhaseChanged, event::HoldMeasured, event::FailedOver, event::PromotionEnded,
-                           event::CopyBegan, event::CopyEnded, event::VerifyBegan, event::VerifyEnded,
-                           event::DifferencesSeen, event::ReplicasLackRows, event::TableChanged, event::WriterDied,
-                           event::JournalLost, event::WritesLost, event::ClusterRestarted, event::ClusterRebuilt,
-                           event::StateRestored, event::PhaseConfirmed, event::PurposeChanged, event::FailoverEnded>;
+using Event =
+    std::variant<event::PhaseChanged, event::HoldMeasured, event::FailedOver, event::PromotionEnded, event::CopyBegan,
+                 event::CopyEnded, event::VerifyBegan, event::VerifyEnded, event::DifferencesSeen,
+                 event::ReplicasLackRows, event::ShadowRingChanged, event::TableChanged, event::WriterDied,
+                 event::JournalLost, event::WritesLost, event::ClusterRestarted, event::ClusterRebuilt,
+                 event::StateRestored, event::PhaseConfirmed, event::PurposeChanged, event::FailoverEnded>;
 
 /// The only function that changes a migration's phase, its records of jobs, or its SyncRecord.
 void apply(Migration& migration, const Event& event, WallMicros now);

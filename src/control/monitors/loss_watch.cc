@@ -38,9 +38,15 @@ void LossWatch::poll() {
         see_replication(side);
         auto hosts = watched.cluster->status().hosts;
         if (hosts.empty() || hosts == watched.hosts) continue;
-        if (!watched.hosts.empty()) watched.ring_is_new_until = Shard::here().now() + kExplainsFor;
-        watched.hosts = std::move(hosts);
+        const bool is_first_sight = std::exchange(watched.hosts, std::move(hosts)).empty();
         healed_.clear();
+        if (is_first_sight) continue;
+        watched.ring_is_new_until = Shard::here().now() + kExplainsFor;
+        for (const auto& [id, migration] : book_.all()) {
+            if (!migration.sync.doubts.empty() && routing::primary_of(migration.phase) != side &&
+                !INJECT("control.verify_new_ring_at_quorum"))
+                book_.note(id, event::ShadowRingChanged{});
+        }
     }
 }
 

@@ -120,6 +120,7 @@ std::vector<Letter> alphabet(WallMicros now) {
         {"promoted_with_gaps", event::PromotionEnded{true}, damage_both},
         {"a_sample_differs", event::DifferencesSeen{"why", table(0)}, damage(table(0))},
         {"replicas_lack_b", event::ReplicasLackRows{"why", table(1)}, damage(table(1))},
+        {"ring_changed", event::ShadowRingChanged{}},
         {"b_changed", event::TableChanged{"why", table(1)}, damage(table(1))},
         {"writer_died", event::WriterDied{"why"}, damage(all, &Truth::has_lone_write)},
         {"a_writer_died", event::WriterDied{"why", table(0)}, damage(table(0), &Truth::has_lone_write)},
@@ -264,6 +265,15 @@ TEST(ShadowState, UnevenReplicasOutlastACancel) {
     EXPECT_TRUE(reads_all_replicas({"source_only", "replicas_lack_b", "async_into_empty"}));
     EXPECT_TRUE(reads_all_replicas({"replicas_lack_b", "source_only", "async_into_empty"}));
     EXPECT_FALSE(reads_all_replicas({"replicas_lack_b", "verify", "clean", "source_only", "async_into_empty"}));
+}
+
+TEST(ShadowState, ANewRingMattersToTablesThatNoSampleReads) {
+    const auto reads_all_replicas = [](const Migration& migration) {
+        return std::ranges::any_of(migration.sync.doubts, &Doubt::is_of_replicas);
+    };
+    EXPECT_TRUE(reads_all_replicas(proven_and({"b_changed", "ring_changed"})));
+    EXPECT_TRUE(proven_and({"ring_changed"}).sync.doubts.empty());
+    EXPECT_FALSE(reads_all_replicas(after_letters({"async_into_empty", "copy", "copied", "ring_changed"}).migration));
 }
 
 TEST(ShadowState, AVerifyThatGaveWayToACopyIsRepeated) {
