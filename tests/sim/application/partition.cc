@@ -22,6 +22,7 @@ constexpr Seconds kExpiresLate{6};
 constexpr Seconds kAppliedLate{30};
 /// No read shows the TTL of a key-only row, so Penumbra has this long to notice the end of one that it has copied.
 constexpr Seconds kNoticedLate{60};
+constexpr Seconds kNoticedAfterStart{5};
 
 Options present() {
     return {.now = Clock::system().wall_micros()};
@@ -149,6 +150,13 @@ std::set<int> Partition::expiring_rows(Nanos since) const {
         if (expiry.earliest <= elapsed() && since <= expiry.latest) rows.insert(expiry.row);
     }
     return rows;
+}
+
+void Partition::postpone_expiries(Nanos down_since) {
+    if (table_->columns != Columns::none) return;
+    for (auto& expiry : expiries_) {
+        if (down_since <= expiry.latest) expiry.latest = std::max(expiry.latest, elapsed() + kNoticedAfterStart);
+    }
 }
 
 bool Partition::has_ttl_named_in(std::string_view text) const {

@@ -28,8 +28,11 @@ Proxy& pick_proxy(World& world, Dice& dice) {
 /// A fleet goes on without the proxy for some steps. A single proxy returns after this one.
 void begin_absence(World& world, Dice& dice, Proxy& proxy, const char* what, bool stalls) {
     world.history.note(fmt::format("{} {}", proxy.host.name(), what));
-    const auto restart = [&world, &proxy] {
+    const auto restart = [&world, &proxy, down_since = elapsed()] {
         world.history.note(proxy.host.name() + " starts");
+        if (!world.deployment.is_fleet()) {
+            for (auto* partition : world.application.tables.partitions()) partition->postpone_expiries(down_since);
+        }
         world.deployment.start_all();
     };
     const auto steps = dice.between(0, 4);
