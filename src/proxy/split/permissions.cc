@@ -9,6 +9,7 @@
 #include <fmt/ranges.h>
 
 #include "base/inject.h"
+#include "cql/protocol/error_message.h"
 #include "cql/types/type.h"
 #include "proxy/client/backend_reply.h"
 
@@ -35,12 +36,19 @@ std::set<const cql::Table*> tables_on(routing::Side primary, const WriteParts& p
     return tables;
 }
 
-Bytes unanswered(const SplitRequest& request, std::string_view why) {
+Bytes unanswered(const SplitRequest& request, std::string_view why, cql::ErrorCode code = cql::ErrorCode::overloaded) {
     return error_frame(
-        request.frame.version(), cql::ErrorCode::overloaded,
+        request.frame.version(), code,
         fmt::format("Penumbra cannot check the permissions for a request that spans both clusters: {}. It was not "
                     "executed",
                     why));
+}
+
+/// A refused login keeps its code, so that the connection finds out whether its password is outdated.
+Bytes unanswered(const SplitRequest& request, const Error& error) {
+    using cql::ErrorCode;
+    const bool is_refused = cql::has_code(error, ErrorCode::bad_credentials);
+    return unanswered(request, error.what, is_refused ? ErrorCode::bad_credentials : ErrorCode::overloaded);
 }
 
 }  // namespace
@@ -62,7 +70,7 @@ Task<WriteVerdict> ask_for_permission(SplitRequest* request, const WriteParts* p
     }
     auto responses = co_await when_all(std::move(questions));
     for (auto& response : responses) {
-        if (!response) co_return unanswered(*request, response.error().what);
+        if (!response) co_return unanswered(*request, response.error());
         accepted = sync::Acceptance::of(response);
         if (accepted) continue;
         // A server's timeout would tell the client that its write may have been applied.
@@ -79,7 +87,7 @@ Task<std::optional<Bytes>> refusal_to_read(SplitRequest* request, const cql::Tab
     auto question =
         ask_primary(request->client, primary, {}, of_no_partition(*request, "SELECT *", *table), request->by());
     auto response = co_await std::move(question);
-    if (!response) co_return unanswered(*request, response.error().what);
+    if (!response) co_return unanswered(*request, response.error());
     if (cluster::is_result(response)) co_return std::nullopt;
     co_return std::move(response).value();
 }
