@@ -283,14 +283,18 @@ bool World::excuse_writes_at_risk() {
 
 CommandResult World::command(const Words& words, Nanos patience) {
     const bool is_dry_run = std::ranges::find(words, "--dry-run") != words.end();
-    const bool may_repair = words[0] == "run" || words[0] == "copy" || words[0] == "verify" || words[0] == "cleanup";
+    const bool retries = words[0] == "rejected" && words.at(1) == "retry";
+    const bool may_repair =
+        words[0] == "run" || words[0] == "copy" || words[0] == "verify" || words[0] == "cleanup" || retries;
     for (auto& [partition, copy] : only_copies) {
         if (may_repair && !is_dry_run) copy.whole_on.reset();
     }
     if (words[0] == "cleanup") {
         for (const auto* partition : partitions_of(words.at(1))) ever_differed.insert(partition);
     }
+    is_failing_over = words[0] == "failover" && !is_dry_run;
     auto result = deployment.run(words, patience);
+    is_failing_over = false;
     if (words[0] == "cleanup") cleaned_until = Clock::system().wall_micros();
     if (!is_dry_run) allow_scans();
     const auto* const verdict = result.succeeded() ? "accepted" : result.status ? "refused" : "interrupted";
