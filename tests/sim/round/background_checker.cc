@@ -19,6 +19,8 @@ constexpr Seconds kFollowUp{15};
 constexpr Seconds kRecent{35};
 /// A takeover that has waited for etcd ends this soon, also if its first candidate withdraws.
 constexpr Seconds kTakeover{5};
+/// The ranges of a lost worker are pending for 30 s. A new leader doubts their table for 30 s more.
+constexpr Seconds kLostLease{65};
 /// The verify of one tenant reads more than this.
 constexpr std::size_t kMostColdRows = 80;
 /// The budget that the manual states for one table: 128 points, each with two keys and a row on four replicas.
@@ -135,6 +137,7 @@ void BackgroundChecker::note_takeover() {
     if (world_.view.term <= term_) return;
     term_ = world_.view.term;
     if (world_.etcd_restarted_at && checked_at_ < *world_.etcd_restarted_at + kTakeover) world_.allow_scans();
+    if (world_.worker_lost_at && checked_at_ < *world_.worker_lost_at + kLostLease) world_.allow_scans();
 }
 
 /// No client writes the cold table. It may be read again after a command, after the loss of a whole disk, or after a

@@ -46,6 +46,7 @@ void lose_worker_in_copy(World& world, Dice& dice) {
     world.command({"copy", migration->name, "--rate", dice.pick({"2", "5"}), "--detach"});
     std::this_thread::sleep_for(dice.between(Millis(0), Seconds(2)));
     world.history.note("a worker is killed during the copy");
+    world.worker_lost_at = elapsed();
     world.deployment.kill(worker);
     world.command({"job", "pace", migration->name, "--rate", "1000"});
     std::this_thread::sleep_for(Seconds(20));

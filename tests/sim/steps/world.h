@@ -135,7 +135,8 @@ class World {
     std::set<const Partition*> ever_excused;
     Nanos scans_allowed_at{};
     std::optional<Nanos> etcd_restarted_at;
-    std::int64_t cleaned_until = 0;  ///< the wall clock after the last `cleanup`, in microseconds
+    std::optional<Nanos> worker_lost_at;  ///< during a copy
+    std::int64_t cleaned_until = 0;       ///< the wall clock after the last `cleanup`, in microseconds
     Habits habits;
     std::array<Words, 2> role_statements;  ///< by Side; a rebuilt cluster needs them again
     std::vector<std::function<void()>> remedies;
