@@ -67,6 +67,22 @@ def test_a_role_is_made_on_the_source_alone(begin) -> None:
         it.fail_over(unless_warned_of=billing.username)
 
 
+def test_a_user_creates_a_table_while_the_target_is_down(begin) -> None:
+    it = begin()
+    creator = it.create_user("creator", rights=("CREATE",))
+    guest = it.create_user("guest", rights=())
+    application = it.twins.proxied
+    table = f"{application.keyspace}.coupons"
+    sessions = [it.connect_beside(application, login) for login in (creator, guest)]
+    with it.twins.event("the table was created"), it.target.stalled():
+        it.migration.wait_for_cluster("target", "down")
+        sessions[0].execute(f"CREATE TABLE {table} (system_domain_id uuid PRIMARY KEY)", timeout=90)
+        sessions[0].execute(f"GRANT SELECT ON {table} TO {guest.username}", timeout=90)
+    it.migration.wait_in_step()
+    it.switch()
+    assert [outcome(lambda one=one: one.execute(f"SELECT * FROM {table}")) for one in sessions] == [[], []]
+
+
 def test_a_forbidden_write_is_sent_during_a_stall(begin) -> None:
     it = begin()
     it.twins.execute(notes.insert(1))
