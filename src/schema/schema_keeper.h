@@ -69,7 +69,8 @@ class SchemaKeeper {
     Task<bool> pay_all(Side to);
     Task<Paid> pay(OwedSchemaChange change);
     Task<MadeThere> make_unless_shared(const OwedSchemaChange* change, std::string text);
-    /// Runs a CREATE as its client, to whom the server gives all permissions. Nothing if Penumbra's user has to run it.
+    /// Runs a pending CREATE with the client's login. The server gives the creator all permissions on the new object.
+    /// Returns nothing if Penumbra's user has to run the CREATE.
     Task<std::optional<MadeThere>> create_as_client(const OwedSchemaChange* change, std::string text);
     /// The columns of a pending ALTER TABLE .. DROP that a later pending change adds again.
     std::set<std::string> columns_added_later(const OwedSchemaChange& drop) const;
