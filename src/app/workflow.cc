@@ -407,7 +407,7 @@ void Workflow::attach(admin::AdminServer& admin, admin::ApiOptions api) {
     set_aside_ = std::make_unique<control::SetAside>(*context_.journal, *coordinator_, *with_.background[0]);
     api.set_aside = set_aside_.get();
     repair_undo_ = std::make_unique<control::RepairUndo>(*evidence_.undo, *evidence_.guard, *context_.journal,
-                                                         *coordinator_, *context_.owed_schema,
+                                                         *coordinator_, *context_.owed_schema, *evidence_.observations,
                                                          std::array{context_.cluster(routing::Side::source).session(),
                                                                     context_.cluster(routing::Side::target).session()});
     api.undo = repair_undo_.get();

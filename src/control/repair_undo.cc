@@ -90,15 +90,16 @@ Task<Status> RepairUndo::apply_to(Action action, Migration migration, Selection 
 Task<Result<bool>> RepairUndo::restore(const Migration* migration, const sync::UndoEntry* entry, Chosen chosen) {
     using Kind = sync::UndoCheck::Kind;
     const auto side = routing::primary_of(migration->phase);
-    // A value of the target, or one that was saved before this shadowing, may stem from an earlier attempt. Any
-    // tombstone of the primary then has to win.
-    const bool may_be_stale =
-        entry->cluster == routing::Side::target || entry->saved_at < migration->shadow_since.value_or(0);
+    // A value of the target, or one that was saved before this shadowing, may stem from an earlier attempt. A copied
+    // value may have expired. Any tombstone of the primary then has to win.
+    const auto shadow_since = migration->shadow_since.value_or(0);
+    const bool may_be_stale = entry->cluster == routing::Side::target || entry->saved_at < shadow_since ||
+                              entry->cluster == observations_.copied_side(migration->id, shadow_since);
     auto hidden_time =
         may_be_stale && chosen == Chosen::with_all ? 0 : std::min(unknown_timestamp(*migration), entry->saved_at);
     if (entry->is_absence) {
         // The row of an earlier attempt may have been written again with an old timestamp.
-        if (chosen == Chosen::with_all && entry->saved_at < migration->shadow_since.value_or(0)) co_return false;
+        if (chosen == Chosen::with_all && entry->saved_at < shadow_since) co_return false;
         hidden_time = entry->saved_at;
     }
     auto statement =

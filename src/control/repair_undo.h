@@ -8,6 +8,7 @@
 
 #include "control/coordinator.h"
 #include "schema/owed_schema.h"
+#include "sync/evidence/observations.h"
 #include "sync/evidence/undo_log.h"
 #include "sync/guard/guarded_session.h"
 
@@ -30,12 +31,14 @@ class RepairUndo {
     };
 
     RepairUndo(sync::UndoLog& log, const sync::WriteGuard& guard, journal::Journal& journal, Coordinator& coordinator,
-               const schema::OwedSchema& changes, std::array<std::unique_ptr<cluster::Session>, 2> sessions)
+               const schema::OwedSchema& changes, const sync::Observations& observations,
+               std::array<std::unique_ptr<cluster::Session>, 2> sessions)
         : log_(log),
           guard_(guard),
           journal_(journal),
           coordinator_(coordinator),
           changes_(changes),
+          observations_(observations),
           sessions_(std::move(sessions)) {}
 
     Task<Result<std::vector<sync::UndoEntry>>> list(std::string migration, std::int64_t after);
@@ -64,6 +67,7 @@ class RepairUndo {
     journal::Journal& journal_;
     Coordinator& coordinator_;
     const schema::OwedSchema& changes_;
+    const sync::Observations& observations_;
     std::array<std::unique_ptr<cluster::Session>, 2> sessions_;  ///< by Side
     Turnstile commands_;                                         ///< two restores at once would add to a counter twice
 };

@@ -91,6 +91,7 @@ UndoEntry common_part(const TableShape& shape, const RowKey& key, routing::Side 
 struct UndoRow {
     const TableShape& shape;
     UndoEntry common;
+    std::optional<std::int64_t> guessed_until = {};
     std::vector<std::string> literals = {};
     std::vector<std::string> relations = {};
     std::vector<UndoEntry> entries = {};
@@ -117,7 +118,10 @@ struct UndoRow {
         return ok();
     }
 
-    Status add(const CellImage& cell) { return add(cell_assignment(shape, cell), cell.written, cell.expires); }
+    Status add(const CellImage& cell) {
+        const bool is_guess = cell.is_element && cell.written <= guessed_until;
+        return add(cell_assignment(shape, cell), is_guess ? std::nullopt : cell.written, cell.expires);
+    }
 
     Status add(const WholeImage& whole, const WholeImage* primary) {
         std::optional<std::int64_t> written, expires;
@@ -125,7 +129,7 @@ struct UndoRow {
             written = std::max(written, std::optional(times.written));
             expires = later_expiry(expires, times.expires);
         }
-        if (may_have_older_element(whole, primary)) written.reset();
+        if (written <= guessed_until || may_have_older_element(whole, primary)) written.reset();
         return add(whole_assignment(shape, whole, primary), written, expires.value_or(0));
     }
 
@@ -182,8 +186,9 @@ bool is_newer_on_shadow(const CellDifference& difference, const RowImage& shadow
 }
 
 Result<std::vector<UndoEntry>> undo_entries(const TableShape& shape, const RowKey& key, const RowImage& shadow,
-                                            const std::vector<CellDifference>& differences, routing::Side cluster) {
-    UndoRow row{shape, common_part(shape, key, cluster)};
+                                            const std::vector<CellDifference>& differences, routing::Side cluster,
+                                            std::optional<std::int64_t> guessed_until) {
+    UndoRow row{shape, common_part(shape, key, cluster), guessed_until};
     TRY(row.set_key(key));
     for (const auto& difference : differences) {
         if (difference.kind == DifferenceKind::extra) {

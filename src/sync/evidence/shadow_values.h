@@ -14,9 +14,12 @@ namespace penumbra::sync {
 bool is_newer_on_shadow(const CellDifference& difference, const RowImage& shadow, std::int64_t since,
                         routing::Side cluster);
 
-/// The undo entries for all that a repair of these differences deletes or overwrites on the shadow.
+/// The undo entries for all that a repair of these differences deletes or overwrites on the shadow. The timestamp of
+/// an element is a guess if it is at most `guessed_until`. Its entry gets none, because the guess is later than the
+/// original and would restore an element that has expired.
 Result<std::vector<UndoEntry>> undo_entries(const TableShape& shape, const RowKey& key, const RowImage& shadow,
-                                            const std::vector<CellDifference>& differences, routing::Side cluster);
+                                            const std::vector<CellDifference>& differences, routing::Side cluster,
+                                            std::optional<std::int64_t> guessed_until = {});
 
 /// The undo entries for all that it adds there. Each removes the primary's row or value, and no later one.
 Result<std::vector<UndoEntry>> absence_entries(const TableShape& shape, const RowKey& key, const RowImage& primary,

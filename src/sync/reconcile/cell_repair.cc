@@ -99,11 +99,16 @@ void CellRepair::refuse_deletion(const TableShape& shape, const RowKey& key, con
 Task<Status> CellRepair::save_for_undo(ShapePtr shape, Suspects suspects) {
     auto* undo = work_.options.evidence.undo;
     if (!undo) co_return ok();
+    const auto shadow = routing::other(work_.pair.primary);
+    const bool is_copy = work_.options.copied_side.value_or(routing::Side::target) == shadow;
+    std::optional<std::int64_t> guessed_until;
+    if (is_copy && work_.from_times == ElementTimes::hidden && !INJECT("sync.save_guessed_timestamp"))
+        guessed_until = work_.pair.unknown_timestamp;
     std::vector<UndoEntry> entries;
     for (auto& suspect : *suspects) {
         if (!suspect.shadow) continue;
         CO_TRY(auto of_row, undo_entries(*shape, suspect.key, *suspect.shadow, rows_.differences_of(*shape, suspect),
-                                         routing::other(work_.pair.primary)));
+                                         shadow, guessed_until));
         for (auto& entry : of_row) {
             const auto& includes_pending = work_.options.includes_pending;
             entry.includes_pending =

@@ -87,6 +87,20 @@ TEST(UndoCheck, AListWithAnElementFromBeforeThePrimarysHasNoTimestamp) {
     EXPECT_EQ(timestamp_with_element_of(60), std::nullopt);
 }
 
+TEST(UndoCheck, AnElementWithAGuessedTimestampHasNone) {
+    const auto timestamps_at = [](std::int64_t written) {
+        const RowImage shadow{
+            {{test::v, false, {}, cql::encode_int(5), written}, {test::s, true, cql::encode_int(2), {}, written}},
+            {{test::l, value_in(test::l, "[1]"), {{written, 0}}}}};
+        const auto entries = undo_entries(*test::wide_shape(), kSavedRow, shadow, {{DifferenceKind::extra}}, {}, 50);
+        std::vector<std::optional<std::int64_t>> timestamps;
+        for (const auto& entry : entries.value()) timestamps.push_back(entry.timestamp);
+        return timestamps;
+    };
+    EXPECT_EQ(timestamps_at(50), (std::vector<std::optional<std::int64_t>>{50, std::nullopt, std::nullopt}));
+    EXPECT_EQ(timestamps_at(51), (std::vector<std::optional<std::int64_t>>{51, 51, 51}));
+}
+
 TEST(UndoCheck, KnowsTheSignOfACounterChange) {
     auto table = test::wide_table();
     table.columns.push_back(test::column("n", cql::scalar(cql::TypeKind::counter), cql::ColumnKind::regular));
