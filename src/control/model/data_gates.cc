@@ -88,13 +88,14 @@ GateResult future_cells_gate(const Tables& tables, const Tables& conditional, co
     std::vector<std::string> closing, others;
     for (const auto* table : tables) {
         // Cells in the default scope may belong to any migration, so they close the gate and never open it.
-        const auto latest = std::max(latest_on(routing::other(new_primary), *table, migration.id),
-                                     latest_on(routing::other(new_primary), *table, routing::kDefaultScope));
+        const auto own = latest_on(routing::other(new_primary), *table, migration.id);
+        const auto latest = std::max(own, latest_on(routing::other(new_primary), *table, routing::kDefaultScope));
         // The source's ballots are past the cells that it had before the switch.
         if (latest <= (new_primary == routing::Side::source ? latest_on(new_primary, *table, migration.id) : now))
             continue;
         (std::ranges::count(conditional, table) > 0 ? closing : others)
-            .push_back(fmt::format("{} (until {})", table->cql_name(), to_iso(latest)));
+            .push_back(fmt::format("{} (until {}{})", table->cql_name(), to_iso(latest),
+                                   latest > own ? "; recorded for all migrations, so a verify does not clear it" : ""));
     }
     if (!closing.empty()) {
         return {

@@ -93,6 +93,14 @@ std::string_view obstacle_of_guesses(World& world, const AppTable& table, const 
     const auto says = [&](const char* gate, std::string_view phrase) {
         return closed.contains(gate) && closed.at(gate).find(phrase) != std::string::npos;
     };
+    const auto& application = world.application;
+    const auto some_partition_in = [&](const auto& set) {
+        return std::ranges::any_of(table.partitions, [&](const Partition& one) { return set.contains(&one); });
+    };
+    // Past `observed_pairs`, the cells of one migration count for all.
+    if (says("clocks_agree", table.full_name()) && says("clocks_agree", "recorded for all migrations") &&
+        some_partition_in(application.with_future_cells) && some_partition_in(application.with_conditions))
+        return "move_with_future_cell_and_conditions";
     // Only its words tell the three causes of `ttls_known` apart, and preloaded rows have no excuse.
     const bool has_guess = says("ttls_known", table.full_name());
     if (has_guess && says("ttls_known", "timestamps from before the copy") && table.columns == Columns::collections &&

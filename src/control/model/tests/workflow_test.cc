@@ -271,6 +271,10 @@ TEST(Gates, CellsFromTheFutureCloseTheClocksWhereConditionsAreUsed) {
     EXPECT_TRUE(gate({tp, ss}, {&accounts}, 1000).passed) << "they came from the source";
     see(Side::target, 3000);
     EXPECT_FALSE(gate({tp, ss}, {&accounts}, 1000).passed);
+    const auto is_for_all = HasSubstr("recorded for all migrations");
+    EXPECT_THAT(gate({ss, tp}, {&accounts}, 1000).detail, ::testing::Not(is_for_all));
+    seen[{sync::Observation::future_cells_on(Side::source), "shop", "accounts"}] = 4000;
+    EXPECT_THAT(gate({ss, tp}, {&accounts}, 1000).detail, is_for_all);
 }
 
 }  // namespace
