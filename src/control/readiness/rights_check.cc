@@ -24,6 +24,11 @@ constexpr Nanos kAttemptValidity = Seconds(600);
 /// A server's cache may last longer, and must not close a gate for good.
 constexpr Nanos kDifferenceValidity = Seconds(60);
 
+bool can_login(const RoleCatalog& catalog, const std::string& user) {
+    const auto role = catalog.roles.find(user);
+    return role != catalog.roles.end() && role->second.can_login;
+}
+
 }  // namespace
 
 void RightsCheck::configure(Side login_side, cluster::AcceptedUsers accepted) {
@@ -50,6 +55,13 @@ Task<Status> RightsCheck::read(Side side, Deadline by) {
     }
     auto read = co_await probes_[static_cast<std::size_t>(side)]->access(std::move(users), by);
     if (!read) co_return fail(read.error().in(fmt::format("the roles of the {}", routing::to_string(side))));
+    // A change of LOGIN outdates an attempt, as a change of the password does.
+    for (auto& [id, attempt] : cluster.attempts) {
+        const bool is_same = can_login(cluster.roles.value(), attempt.user) == can_login(read.value(), attempt.user);
+        if (is_same || INJECT("control.keep_attempt_across_login")) continue;
+        attempt.hash.clear();
+        attempt.due_at = {};
+    }
     cluster.roles = std::move(read).value();
     auto tried = co_await try_passwords(side, &seen, by);
     if (tried) cluster.last_read = number;
@@ -66,12 +78,16 @@ Task<Status> RightsCheck::read_both(Deadline by) {
 Task<Status> RightsCheck::try_password(Side side, const proxy::UsageRecord::Login* login, Deadline by) {
     AWAIT_VALUE(const auto answer, probes_[static_cast<std::size_t>(side)]->log_in(login->logins.front(), by));
     const auto hash = hash_of(side, login->user);
-    const auto& others = known(routing::other(side)).attempts;
+    auto& others = known(routing::other(side)).attempts;
     const bool differs = others.contains(login->id) && others.at(login->id).is_accepted != answer.is_accepted;
     const auto [place, is_new] = known(side).attempts.try_emplace(login->id);
     const auto now = Shard::here().now();
     auto due_at = hash.empty() ? now + kAttemptValidity : SteadyTime::max();
-    if (differs) due_at = now + kDifferenceValidity;
+    if (differs) {
+        // Either result may be the outdated one.
+        due_at = now + kDifferenceValidity;
+        others.at(login->id).due_at = std::min(others.at(login->id).due_at, due_at);
+    }
     if (is_new || place->second.hash != hash) due_at = now + kServerCache;
     place->second = {login->user, hash, answer.is_accepted, due_at};
     co_return ok();

@@ -328,6 +328,27 @@ TEST(Rights, AReverseBringsNoPasswordBackThatOnlyTheTargetHasChanged) {
     });
 }
 
+TEST(Rights, APasswordIsComparedAgainWhenItsRoleMayLogInAgain) {
+    play_with_roles({}, Phase::target_primary, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        const auto allow_login = [&](bool may) {
+            for (const auto side : routing::kSides)
+                world.site(side).execute(fmt::format("ALTER ROLE {} WITH LOGIN = {}", kReader, may));
+        };
+        const auto gates_after_a_while = [&] {
+            std::this_thread::sleep_for(Seconds(25));
+            return world.command({"reverse", "acme", "--dry-run", "-o", "json"}).output;
+        };
+        const auto names_password = HasSubstr("the source has another password of " + kReader);
+        EXPECT_EQ(outcome_for(world, kReader, scenario.partition("acme").select()), "ok");
+        allow_login(false);
+        world.site(Side::target).execute("ALTER ROLE " + kReader + " WITH PASSWORD = 'rotated'");
+        for (int i = 0; i < 2; ++i) EXPECT_THAT(gates_after_a_while(), ::testing::Not(names_password));
+        allow_login(true);
+        EXPECT_THAT(gates_after_a_while(), names_password);
+    });
+}
+
 TEST(Rights, APasswordThatOnlyTheSourceHasChangedIsNamedAlsoAfterARestart) {
     play_with_roles({}, Phase::shadow_sync, [](Scenario& scenario) {
         auto& world = scenario.world();
