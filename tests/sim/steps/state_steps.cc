@@ -131,6 +131,14 @@ void read_before_the_operator_comes(World& world, Dice& dice) {
     for (auto* partition : world.application.tables.partitions()) world.session.read(*partition, dice);
 }
 
+void start_again(World& world, Dice& dice, const View& before) {
+    world.deployment.start_all();
+    read_before_the_operator_comes(world, dice);
+    confirm_phases(world, before);
+    world.refresh();
+    world.habits.check(world);  // The gates know only the statements that this state has seen.
+}
+
 void lose_all_and_restore(World& world, Dice& dice) {
     auto& deployment = world.deployment;
     if (!world.refresh()) return;
@@ -148,9 +156,7 @@ void lose_all_and_restore(World& world, Dice& dice) {
     // The restored record names members that are gone, and a new one cannot tell that from a partition.
     if (deployment.is_fleet())
         deployment.launch(deployment.proxies().front(), {"--force", "--reason", "all hosts are lost"});
-    deployment.start_all();
-    read_before_the_operator_comes(world, dice);
-    confirm_phases(world, before);
+    start_again(world, dice, before);
 }
 
 /// A partition with plain cells for each complete migration and each of its keyspaces. Empty if one has none.
@@ -194,9 +200,7 @@ void lose_state(World& world, Dice& dice) {
     world.history.note("Penumbra's state is lost, and there is no backup");
     lose_hosts(world);
     world.has_backup = false;
-    world.deployment.start_all();
-    read_before_the_operator_comes(world, dice);
-    confirm_phases(world, before);
+    start_again(world, dice, before);
 }
 
 bool survives_site_loss(const MigrationView& migration) {
