@@ -157,6 +157,15 @@ void lose_all_and_restore(World& world, Dice& dice) {
     if (deployment.is_fleet())
         deployment.launch(deployment.proxies().front(), {"--force", "--reason", "all hosts are lost"});
     start_again(world, dice, before);
+    // A clean verify confirms a shadowed phase, also if the clusters differ in the TTL of a key-only row.
+    for (const auto& migration : before.migrations) {
+        const auto* const now = world.view.find(migration.name);
+        if (migration.is_shadowed() || !now || !now->is_shadowed() || now->is_unconfirmed()) continue;
+        for (auto* partition : world.partitions_of(migration.name)) {
+            if (partition->table().columns == Columns::none && world.features.has(Feature::ttl_locks))
+                world.excuse(*partition, "restore_without_evidence");
+        }
+    }
 }
 
 /// A partition with plain cells for each complete migration and each of its keyspaces. Empty if one has none.
