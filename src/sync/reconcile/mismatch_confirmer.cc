@@ -78,8 +78,13 @@ Task<Status> MismatchConfirmer::end_markers(ShapePtr shape, Suspects differing, 
         std::erase_if(*differing, [&](Suspect& suspect) {
             const auto is_in = [&](const auto& some) { return std::ranges::count(some, suspect.key) > 0; };
             // RowWatch ends such a row when the obstacle has passed.
-            if (is_in(ends.waiting))
-                return !ends.is_truncated && markers_.has_probably_expired(*shape, suspect.key, side);
+            if (is_in(ends.waiting)) {
+                // The row of an only copy may be a client's, which RowWatch would keep after a switch.
+                const bool is_discarded =
+                    work_.options.expiry == WorkOptions::Expiry::on_primary && side != work_.pair.primary &&
+                    rows_.treatment_of(*shape, suspect) == Treatment::overwrite && !INJECT("sync.leave_discarded_row");
+                return !ends.is_truncated && !is_discarded && markers_.has_probably_expired(*shape, suspect.key, side);
+            }
             if (!is_in(ends.changed)) return is_in(ends.ended);
             moving->push_back(std::move(suspect));
             return true;
