@@ -5,6 +5,7 @@
 #include <cctype>
 #include <optional>
 
+#include "base/inject.h"
 #include "control/model/replica_counts.h"
 #include "control/readiness/verdict.h"
 #include "cql/protocol/version.h"
@@ -101,6 +102,15 @@ ServerSettings limit_behind(std::string_view error, const ServerSettings& settin
     return {};
 }
 
+/// The settings that can make a server refuse a statement. Others, such as addresses, differ between its nodes.
+ServerSettings switches_in(ServerSettings settings) {
+    std::erase_if(settings, [](const auto& one) {
+        return std::ranges::none_of(std::array{"enable", "fail_threshold", "disallowed", "restrict"},
+                                    [&](const char* word) { return one.first.find(word) != std::string::npos; });
+    });
+    return settings;
+}
+
 /// Why the cluster refuses that level even with all nodes up. Empty if nothing shows that it does.
 std::string why_unreachable(const ClusterProbe& cluster, const proxy::Demand& demand) {
     using cql::Consistency;
@@ -150,7 +160,11 @@ bool is_about_limit(std::string_view error) {
 Task<Status> Guardrails::refresh(Deadline by) {
     const auto since = next_.since();
     if (read_at_ == since) co_return ok();
-    AWAIT_VALUE(settings_, next_.settings(by));
+    AWAIT_VALUE(auto settings, next_.settings(by));
+    if (read_at_ && settings != settings_ && switches_in(settings) != switches_in(settings_) &&
+        !INJECT("control.trust_earlier_prepare"))
+        ++version_;
+    settings_ = std::move(settings);
     read_at_ = since;
     const auto now = Shard::here().clock().now();
     std::erase_if(causes_, [now](const auto& one) { return now - one.second.judged_at > std::chrono::hours(24); });

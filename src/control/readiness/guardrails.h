@@ -30,6 +30,8 @@ class Guardrails {
     /// Closed if a setting refuses what a user has demanded. It also takes the refusals out of `used` whose limit has
     /// been removed or raised. `users` must have judged the same users.
     Task<GateResult> judge(proxy::Usage::Snapshot* used, const UserGate* users, Deadline by);
+    /// Grows when judge() reads a changed guardrail or feature flag.
+    std::uint64_t version() const { return version_; }
 
   private:
     /// The limit behind a refusal, as it was first read after that refusal.
@@ -47,6 +49,7 @@ class Guardrails {
     RememberingProbe& next_;
     ClusterProbe& current_;
     ServerSettings settings_;
+    std::uint64_t version_ = 0;
     std::optional<SteadyTime> read_at_;                ///< `settings_` is of this time or later
     std::unordered_map<std::uint64_t, Cause> causes_;  ///< by Incident::key()
 };

@@ -51,7 +51,8 @@ Task<std::vector<GateResult>> Readiness::judge_again(routing::Side next_primary,
     const auto by = Deadline::in(clock, timeout);
     std::vector<Task<GateResult>> judgements;
     judgements.push_back(gates.users.judge(used.users, by, change));
-    judgements.push_back(gates.statements.judge(std::move(used.statements), by));
+    const auto version = gates.guardrails.version();
+    judgements.push_back(gates.statements.judge(used.statements, version, by));
     // This one asks every node, so a single frozen node takes all of its time.
     judgements.push_back(gates.indexes.judge(tables, Deadline::in(clock, timeout / 4)));
     judgements.push_back(judge_new_rights(next_primary, tables, by));
@@ -64,6 +65,11 @@ Task<std::vector<GateResult>> Readiness::judge_again(routing::Side next_primary,
     if (gates.users.has_proven_permissions())
         std::erase_if(used.incidents, [](const auto& one) { return one.kind == proxy::Incident::Kind::forbidden; });
     const auto guardrails = co_await gates.guardrails.judge(&used, &gates.users, Deadline::in(clock, timeout / 4));
+    // A changed guardrail may refuse a statement that the cluster has prepared before.
+    if (gates.guardrails.version() != version) {
+        results[1] = co_await gates.statements.judge(std::move(used.statements), gates.guardrails.version(),
+                                                     Deadline::in(clock, timeout));
+    }
     add_verdict(results[1], guardrails);
     add_verdict(results[1],
                 levels_gate(next_primary, probe(next_primary), probe(routing::other(next_primary)), used.demands));

@@ -16,13 +16,14 @@ bool ignores_condition(const proxy::UsedStatement& statement, const cql::Schema&
 Task<std::string> StatementGate::problem_of(proxy::UsedStatementPtr statement, Deadline by) {
     const auto cluster = routing::to_string(side_);
     const auto schema = schema_;
+    const auto guardrails = guardrails_;
     const auto current_schema = current_.schema();
     if (side_ == routing::Side::target && current_schema && ignores_condition(*statement, *current_schema, *schema))
         co_return fmt::format("the {} ignores the condition of `{}`", cluster, cql::shape(statement->text));
     const auto there = co_await next_.prepare(statement->text, by);
     if (!there) co_return fmt::format("the {} did not prepare all statements: {}", cluster, there.error().what);
     if (there.value().empty()) {
-        if (schema == schema_) accepted_.insert(statement);
+        if (schema == schema_ && guardrails == guardrails_) accepted_.insert(statement);
         co_return std::string();
     }
     // What the current primary refuses as well, such as a dropped column, is no loss of the switch.
@@ -33,13 +34,15 @@ Task<std::string> StatementGate::problem_of(proxy::UsedStatementPtr statement, D
     co_return fmt::format("the {} refuses `{}` ({})", cluster, cql::shape(statement->text), reason);
 }
 
-Task<GateResult> StatementGate::judge(std::vector<proxy::UsedStatementPtr> statements, Deadline by) {
+Task<GateResult> StatementGate::judge(std::vector<proxy::UsedStatementPtr> statements, std::uint64_t guardrails,
+                                      Deadline by) {
     const auto schema = next_.schema();
-    if (schema != schema_) accepted_.clear();
+    if (schema != schema_ || guardrails != guardrails_) accepted_.clear();
     // The Usage has dropped a statement that has no other owner.
     if (accepted_.size() > capacities().statement_shapes)
         std::erase_if(accepted_, [](const auto& one) { return one.use_count() == 1; });
     schema_ = schema;
+    guardrails_ = guardrails;
     // A missing table is the business of schemas_agree.
     std::erase_if(statements,
                   [&](const auto& one) { return !schema || !schema->table(one->table.first, one->table.second); });

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstdint>
 #include <string>
 #include <unordered_set>
 #include <vector>
@@ -14,7 +15,7 @@ namespace penumbra::control {
 bool ignores_condition(const proxy::UsedStatement& statement, const cql::Schema& source, const cql::Schema& target);
 
 /// The gate statements_ready for switches to one cluster. It prepares each statement shape there, once for each version
-/// of that cluster's schema. Control shard.
+/// of that cluster's schema and guardrails. Control shard.
 class StatementGate {
   public:
     static constexpr std::size_t kAtOnce = 32;
@@ -22,7 +23,8 @@ class StatementGate {
     StatementGate(routing::Side side, ClusterProbe& next, ClusterProbe& current)
         : side_(side), next_(next), current_(current) {}
 
-    Task<GateResult> judge(std::vector<proxy::UsedStatementPtr> statements, Deadline by);
+    /// `guardrails` is Guardrails::version().
+    Task<GateResult> judge(std::vector<proxy::UsedStatementPtr> statements, std::uint64_t guardrails, Deadline by);
 
   private:
     /// Empty: the switch changes nothing for it.
@@ -31,7 +33,9 @@ class StatementGate {
     const routing::Side side_;
     ClusterProbe& next_;
     ClusterProbe& current_;
-    cql::SchemaPtr schema_;  ///< under which accepted_ holds
+    // accepted_ holds under these two.
+    cql::SchemaPtr schema_;
+    std::uint64_t guardrails_ = 0;
     std::unordered_set<proxy::UsedStatementPtr> accepted_;
 };
 
