@@ -250,7 +250,8 @@ TEST(Gates, AReadPastTheCapacityStillClosesTheGateOfItsTable) {
 TEST(Gates, CellsFromTheFutureCloseTheClocksWhereConditionsAreUsed) {
     using routing::Side;
     const cql::Table accounts{"shop", "accounts"};
-    const Migration migration;
+    Migration migration;
+    migration.id = routing::ScopeId(1);
     sync::Observations::Seen seen;
     const auto see = [&](Side side, WallMicros until) {
         seen[{sync::Observation::future_cells_on(side), "shop", "accounts", {}, migration.id}] = until;
