@@ -36,7 +36,6 @@ void Habits::add(const std::string& user, const Partition& partition, Kind kind)
 }
 
 void Habits::learn(World& world, const std::string& user) {
-    world.refresh();  // An automatic failover may have changed the authority while a statement awaited its response.
     for (auto& habit : habits_) {
         if (habit.user != user || !habit.partition->table().is_in_use) continue;
         const auto authority = world.authority_of(*habit.partition);

@@ -15,7 +15,10 @@ using routing::Side;
 
 void change_roles(World& world, Place place, const std::string& statement) {
     for (auto& statements : world.role_statements) statements.push_back(statement);
+    const auto began = elapsed();
     administer(world, place, statement);
+    // An automatic failover may have happened during a long wait. Otherwise the user's request must follow at once.
+    if (elapsed() - began > Seconds(1)) world.refresh();
 }
 
 std::string draw_password(Dice& dice) {
