@@ -9,6 +9,7 @@ import pytest
 from cassandra.concurrent import execute_concurrent
 from cassandra.protocol import _ProtocolHandler
 from cassandra.query import BatchStatement, BatchType
+from support import eventually
 from tenants import FLAGS, behind_relay, closed_gates, create, create_tables, move, restart_with, rows
 
 SESSIONS = "CREATE TABLE sessions (tenant text PRIMARY KEY, v int, s set<int>, m map<int, int>, l list<int>)"
@@ -33,6 +34,29 @@ def test_a_copy_does_not_guess_the_ttl_of_an_element(penumbra, both, keyspace) -
     move(process, keyspace, "acme", "shadow_sync")
     assert [hours_left(both[1], column) for column in "sml"] == [[None] * 3] * 3
     assert f"{keyspace}.sessions" in closed_gates(process, "switch", "acme", "--to", "target_primary")["ttls_known"]
+
+
+@pytest.mark.slow
+def test_undo_restores_no_element_that_has_expired(penumbra, connect, both, keyspace) -> None:
+    create_tables(both, SESSIONS)
+    process = penumbra(*FLAGS)
+    both[0].execute("INSERT INTO sessions (tenant, v) VALUES ('acme', 1)")
+    written = int((time.time() - 3600) * 1e6)  # before the copy's guess
+    both[0].execute(
+        f"UPDATE sessions USING TTL 20 AND TIMESTAMP {written} SET s = {{1}}, m = {{1: 1}}, l = [1]"
+        " WHERE tenant = 'acme'"
+    )
+    move(process, keyspace, "acme", "shadow_sync")
+    select = f"SELECT v, s, m, l FROM {keyspace}.sessions"
+    expired = [(1, None, None, None)]
+    eventually(lambda: rows(both[0], select) == expired, "the elements expire on the source")
+    assert rows(both[1], select) != expired
+
+    process.cli("verify", "acme", "--repair")
+    assert "s + {1}" in process.cli("undo", "export", "acme")
+    process.cli("undo", "restore", "acme", "--all")
+    process.settled()
+    assert rows(connect(process), select) == rows(both[1], select) == expired
 
 
 def test_a_hidden_ttl_requires_a_rule(penumbra, both, keyspace) -> None:
