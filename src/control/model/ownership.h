@@ -44,6 +44,12 @@ using TableRecords = std::map<TableName, TableRecord>;
 struct ServiceRecord {
     /// See FirstLook. `unconfirmed` has its findings unless this is `over`.
     enum class Look : std::uint8_t { over, due, done };
+    /// The nodes of a cluster as LossWatch last saw them.
+    struct Ring {
+        std::vector<std::string> hosts = {};
+        WallMicros changed_at = 0;  ///< when it saw the last change, or 0
+        bool operator==(const Ring&) const = default;
+    };
 
     /// Tables that a cluster must not serve yet: it lacks a schema change, or builds a view.
     std::vector<routing::ClosedTable> unready = {};
@@ -62,6 +68,8 @@ struct ServiceRecord {
     std::array<std::map<std::string, std::int64_t>, 2> node_starts = {};
     /// By Side: the host ids of the last check, without those that have handed their rows over.
     std::array<std::set<std::string>, 2> hosts = {};
+    /// By Side.
+    std::array<Ring, 2> rings = {};
     /// By Side and keyspace.
     std::array<std::map<std::string, ReplicaCounts>, 2> replicas = {};
     /// In a fleet: the leader's pending schema changes, oldest first and without their ids.

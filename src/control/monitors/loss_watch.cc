@@ -30,23 +30,37 @@ std::string_view name_of(sync::Finding::Finder finder) {
 }  // namespace
 
 void LossWatch::poll() {
-    constexpr Nanos kExplainsFor = Seconds(3600);
     if (!watches_since_) watches_since_ = Shard::here().clock().wall_micros();
     for (const auto side : routing::kSides) {
-        auto& watched = of(side);
-        if (!watched.cluster->is_up()) continue;
+        if (!of(side).cluster->is_up()) continue;
         see_replication(side);
-        auto hosts = watched.cluster->status().hosts;
-        if (hosts.empty() || hosts == watched.hosts) continue;
-        const bool is_first_sight = std::exchange(watched.hosts, std::move(hosts)).empty();
-        healed_.clear();
-        if (is_first_sight) continue;
-        watched.ring_is_new_until = Shard::here().now() + kExplainsFor;
-        for (const auto& [id, migration] : book_.all()) {
-            if (!migration.sync.doubts.empty() && routing::primary_of(migration.phase) != side &&
-                !INJECT("control.verify_new_ring_at_quorum"))
-                book_.note(id, event::ShadowRingChanged{});
-        }
+        see_ring(side);
+    }
+}
+
+void LossWatch::see_ring(Side side) {
+    constexpr Nanos kExplainsFor = Seconds(3600);
+    auto& watched = of(side);
+    auto hosts = watched.cluster->status().hosts;
+    if (hosts.empty()) return;
+    const auto& clock = Shard::here().clock();
+    auto& ring = book_.service.rings[static_cast<std::size_t>(side)];
+    if (!std::exchange(watched.was_seen, true)) {
+        if (INJECT("control.forget_ring")) ring = {};
+        // The wall clock may have gone back since.
+        const Nanos age = Micros(std::max<WallMicros>(clock.wall_micros() - ring.changed_at, 0));
+        if (ring.changed_at != 0 && age < kExplainsFor) watched.ring_is_new_until = clock.now() + (kExplainsFor - age);
+    }
+    if (hosts == ring.hosts) return;
+    const bool is_first_sight = std::exchange(ring.hosts, std::move(hosts)).empty();
+    if (is_first_sight) return;
+    healed_.clear();
+    ring.changed_at = clock.wall_micros();
+    watched.ring_is_new_until = clock.now() + kExplainsFor;
+    for (const auto& [id, migration] : book_.all()) {
+        if (!migration.sync.doubts.empty() && routing::primary_of(migration.phase) != side &&
+            !INJECT("control.verify_new_ring_at_quorum"))
+            book_.note(id, event::ShadowRingChanged{});
     }
 }
 

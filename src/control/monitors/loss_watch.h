@@ -36,7 +36,7 @@ class LossWatch {
 
     /// Follows the nodes and the replication of both clusters. It asks neither.
     void poll();
-    /// Whether nodes have joined or left in the last hour. Any shard.
+    /// Whether nodes have joined or left in the last hour, also before this process began. Any shard.
     bool has_new_ring(routing::Side side) const;
     void note(const sync::Finding& finding);
     /// Samples now. The Book has the findings when it returns. An error means that the sample is incomplete.
@@ -46,12 +46,13 @@ class LossWatch {
     struct Watched {
         ClusterView* cluster;
         cql::SchemaPtr schema = nullptr;  ///< whose replication the Book has
-        std::vector<std::string> hosts = {};
+        bool was_seen = false;
         std::atomic<SteadyTime> ring_is_new_until{SteadyTime::min()};
     };
 
     Watched& of(routing::Side side) { return sides_[static_cast<std::size_t>(side)]; }
     void see_replication(routing::Side side);
+    void see_ring(routing::Side side);
     void see_truncation(const sync::Finding& finding);
     /// Whether a read at ALL gives the table's rows to the replicas that lack them.
     bool repairs_on_read(routing::Side side, const TableName& table);

@@ -70,6 +70,12 @@ ServiceRecord service_from(const json::value& in) {
         record.hosts = json::value_to<decltype(record.hosts)>(*hosts);
     if (const auto* replicas = in.as_object().if_contains("replicas"))
         record.replicas = json::value_to<decltype(record.replicas)>(*replicas);
+    if (const auto* rings = in.as_object().if_contains("rings")) {
+        for (std::size_t side = 0; side < record.rings.size(); ++side) {
+            const auto& ring = rings->at(side);
+            record.rings[side] = {json::value_to<std::vector<std::string>>(ring.at("hosts")), ring.at("at").as_int64()};
+        }
+    }
     if (const auto* inherited = in.as_object().if_contains("inherited_ddl")) {
         for (const auto& at : inherited->as_array()) record.inherited_ddl.insert(at.as_int64());
     }
@@ -93,6 +99,9 @@ RowChange service_note(const ServiceRecord& record) {
     }
     json::array starts;
     for (const auto& nodes : record.node_starts) starts.push_back(json::object(nodes.begin(), nodes.end()));
+    json::array rings;
+    for (const auto& ring : record.rings)
+        rings.push_back(json::object{{"hosts", json::value_from(ring.hosts)}, {"at", ring.changed_at}});
     const json::object all{
         {"unready", std::move(unready)},
         {"unconfirmed", json::array(record.unconfirmed.begin(), record.unconfirmed.end())},
@@ -102,6 +111,7 @@ RowChange service_note(const ServiceRecord& record) {
         {"default_rows", json::array(record.has_default_rows.begin(), record.has_default_rows.end())},
         {"hosts", json::value_from(record.hosts)},
         {"replicas", json::value_from(record.replicas)},
+        {"rings", std::move(rings)},
         {"inherited_ddl", json::array(record.inherited_ddl.begin(), record.inherited_ddl.end())},
         {"node_starts", std::move(starts)}};
     return note_change(kServiceNote, json::serialize(all));

@@ -437,6 +437,38 @@ TEST(Sample, APrimaryWhoseNewNodeLacksRowsIsSuspect) {
     });
 }
 
+TEST(Sample, ANodeThatJoinsThePrimaryDuringARestartMakesItSuspect) {
+    Scenario::play({"replicas", "spare_nodes"}, [](Scenario& scenario) {
+        Stock stock(scenario, 200);
+        stock.set_replicas(1, Side::source);
+        stock.prove();
+        auto& deployment = scenario.deployment();
+        ASSERT_TRUE(deployment.stop(deployment.proxies().front()));
+        auto& source = scenario.world().site(Side::source);
+        source.cluster().join(3, Streaming::no);
+        source.start();
+        deployment.start_all();
+        Scenario::await("the suspicion", kMinute, [&] { return scenario.migration("acme").is_primary_suspect; });
+        std::this_thread::sleep_for(kMinute);
+        EXPECT_EQ(stock.rows_on(Side::target), 400U);
+    });
+}
+
+TEST(Sample, ARestartKeepsTheHourAfterANewRing) {
+    Scenario::play({"replicas", "spare_nodes"}, [](Scenario& scenario) {
+        Stock stock(scenario, 10);
+        stock.prove();
+        stock.target().cluster().join(3, Streaming::yes);
+        stock.target().start();
+        std::this_thread::sleep_for(kMinute);
+        auto& deployment = scenario.deployment();
+        ASSERT_TRUE(deployment.stop(deployment.proxies().front()));
+        deployment.start_all();
+        stock.lose_files();
+        Scenario::await("the repair", 2 * kMinute, [&] { return stock.rows_on(Side::target) == 20; });
+    });
+}
+
 TEST(Sample, ARangeThatManyTablesLoseEndsTheProofOfEach) {
     Scenario::play({}, [](Scenario& scenario) {
         constexpr int kTables = 60;
