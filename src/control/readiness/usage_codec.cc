@@ -18,11 +18,15 @@ namespace penumbra::control {
 
 namespace {
 
-/// Converts between steady time and seconds since 1970.
+constexpr std::int64_t kHour = 3600;
+
+/// Converts between steady time and seconds since 1970. The wall clock counts as `behind` by that much.
 class WallSeconds {
   public:
-    WallSeconds(const Clock& clock, std::int64_t resolution)
-        : steady_now_(clock.now()), wall_now_(clock.wall_micros() / 1'000'000), resolution_(resolution) {}
+    WallSeconds(const Clock& clock, std::int64_t resolution, Seconds behind = Seconds(0))
+        : steady_now_(clock.now()),
+          wall_now_(clock.wall_micros() / 1'000'000 - behind.count()),
+          resolution_(resolution) {}
 
     std::int64_t of(SteadyTime at) const {
         const auto seconds = wall_now_ - std::chrono::duration_cast<Seconds>(steady_now_ - at).count();
@@ -222,7 +226,6 @@ std::string gaps_note(const GapTimes& gaps) {
 }  // namespace
 
 std::map<std::string, std::string> usage_notes(const proxy::UsageRecord& record, const Clock& clock) {
-    constexpr std::int64_t kHour = 3600;
     const WallSeconds wall(clock, kHour);
     auto entries = public_entries(record, wall);
     std::ranges::sort(entries, std::greater(), [](const UsageEntry& one) { return std::tie(one.seen_at, one.json); });
@@ -265,10 +268,24 @@ std::vector<std::string> usage_messages(const proxy::UsageRecord& record, const 
     return messages;
 }
 
-Result<proxy::UsageRecord> decode_usage(std::string_view name, std::string_view text, const Clock& clock) {
-    const WallSeconds wall(clock, 1);
+Result<proxy::UsageRecord> decode_usage(std::string_view name, std::string_view text, const Clock& clock,
+                                        Seconds pause) {
+    const WallSeconds wall(clock, 1, pause);
     return decode_row<proxy::UsageRecord>(
         name, text, [&](const boost::json::object& in) { return decode_entries(in.at("entries").as_array(), wall); });
+}
+
+std::string usage_time_note(const Clock& clock) {
+    return boost::json::serialize(
+        boost::json::object{{"entries", boost::json::array()}, {"at", WallSeconds(clock, kHour).of(clock.now())}});
+}
+
+Result<Seconds> pause_since(std::string_view name, std::string_view time_note, const Clock& clock) {
+    const auto now = clock.now();
+    const WallSeconds wall(clock, 1);
+    return decode_row<Seconds>(name, time_note, [&](const boost::json::object& in) -> Result<Seconds> {
+        return Seconds(std::chrono::duration_cast<std::chrono::hours>(now - wall.steady(in.at("at"))));
+    });
 }
 
 }  // namespace penumbra::control

@@ -22,6 +22,13 @@ inline constexpr std::size_t kUsageNotes = 64;
 std::map<std::string, std::string> usage_notes(const proxy::UsageRecord& record, const Clock& clock);
 /// For the leader of a fleet: all entries, with passwords. A text exceeds 56 KiB only if it has a single entry.
 std::vector<std::string> usage_messages(const proxy::UsageRecord& record, const Clock& clock);
-Result<proxy::UsageRecord> decode_usage(std::string_view name, std::string_view text, const Clock& clock);
+/// The entries become younger by `pause`.
+Result<proxy::UsageRecord> decode_usage(std::string_view name, std::string_view text, const Clock& clock,
+                                        Seconds pause = Seconds(0));
+
+/// A text without entries that has the present time, rounded up to the hour.
+std::string usage_time_note(const Clock& clock);
+/// The whole hours since that time.
+Result<Seconds> pause_since(std::string_view name, std::string_view time_note, const Clock& clock);
 
 }  // namespace penumbra::control

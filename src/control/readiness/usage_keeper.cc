@@ -6,18 +6,31 @@
 #include <utility>
 
 #include "base/capacities.h"
+#include "base/inject.h"
 #include "control/readiness/usage_codec.h"
 
 namespace penumbra::control {
 
+namespace {
+
+/// The note with the time of the last rewrite. It is written last, so a crash cannot shorten a pause.
+constexpr auto kTimeNote = "time";
+
+}  // namespace
+
 Task<Status> UsageKeeper::start() {
     AWAIT_VALUE(const auto notes, book_.on_store(&StateStore::usage_notes));
+    const auto& clock = Shard::here().clock();
+    Seconds pause(0);
+    if (const auto time = notes.find(kTimeNote); time != notes.end() && !INJECT("control.age_usage_in_pause")) {
+        CO_TRY(pause, pause_since(std::string(kUsageNoteRows) + kTimeNote, time->second, clock));
+    }
     for (const auto& [name, text] : notes) {
         stored_[name] = std::hash<std::string>()(text);
-        CO_TRY(const auto record, decode_usage(std::string(kUsageNoteRows) + name, text, Shard::here().clock()));
+        CO_TRY(const auto record, decode_usage(std::string(kUsageNoteRows) + name, text, clock, pause));
         usage_.restore(record);
     }
-    rewrite_at_ = Shard::here().clock().now();
+    rewrite_at_ = clock.now();
     gate_.spawn(run());
     co_return ok();
 }
@@ -112,7 +125,8 @@ UsageKeeper::Notes UsageKeeper::appended_notes(const Clock& clock) {
     Notes notes;
     for (auto& text : usage_messages(record, clock)) {
         appended_.bytes += text.size();
-        // These names sort last, so a rewrite removes the notes after it has stored their entries.
+        // These names sort after those of usage_notes(), so a rewrite removes the notes after it has stored their
+        // entries.
         notes["new-" + std::to_string(appended_.notes++)] = std::move(text);
     }
     return notes;
@@ -123,6 +137,7 @@ UsageKeeper::Notes UsageKeeper::rewritten_notes(const Clock& clock) {
     saved_version_ = record.version;
     appended_ = {};
     auto notes = usage_notes(record, clock);
+    if (!notes.empty()) notes[kTimeNote] = usage_time_note(clock);
     for (const auto& [name, hash] : stored_) {
         const auto note = notes.try_emplace(name).first;
         // A failed write may have left any of its notes changed or removed.

@@ -22,7 +22,8 @@ class UsageKeeper {
   public:
     UsageKeeper(proxy::Usage& usage, Book& book) : usage_(usage), book_(book) {}
 
-    /// Adds the stored entries to the Usage.
+    /// Adds the stored entries to the Usage. They have not aged since the last rewrite, because the record has missed
+    /// their later uses. A backup of yesterday would otherwise lack the statements of each night.
     Task<Status> start();
     /// Stores what has changed. Call it before the store closes.
     Task<void> stop();

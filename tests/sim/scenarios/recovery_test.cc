@@ -35,6 +35,27 @@ void restore_on_new_disk(World& world) {
     std::this_thread::sleep_for(Seconds(4));  // Penumbra confirms what the target lacks.
 }
 
+TEST(Recovery, AStatementInABackupOutlastsTheTimeUntilItsRestore) {
+    Scenario::play({}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        auto& proxy = world.deployment.proxies().front();
+        scenario.begin("acme", Phase::shadow_sync);
+        world.site(Side::target).cluster().refuse_statements_with("nightly");
+        ASSERT_TRUE(Client(world.deployment.contact_points())
+                        .execute({"SELECT n AS nightly FROM shop.orders WHERE tenant_id = 'acme'"}));
+        ASSERT_TRUE(world.deployment.stop(proxy));
+        take_backup(world);
+        proxy.host.lose_disk();
+        std::this_thread::sleep_for(std::chrono::hours(4));
+        run_state_command(world, "restore", "--from");
+        world.deployment.launch(proxy, {"--usage-window", "2h"});
+        world.deployment.start_all();
+        succeed(world, {"switch", "acme", "--to", "shadow_sync", "--force", "--reason", "restored"});
+        const auto dry = world.command({"switch", "acme", "--to", "target_primary", "--dry-run"});
+        EXPECT_THAT(dry.output + dry.errors, HasSubstr("the target refuses `select n as nightly"));
+    });
+}
+
 TEST(Recovery, ACrashLeavesNoRangeDeletionOnTheSourceAlone) {
     Scenario::play({"key_only_tables"}, [](Scenario& scenario) {
         auto& world = scenario.world();
