@@ -205,7 +205,9 @@ void disturb_replica(World& world, Dice& dice, Side side) {
     const auto form = dice.between(0, 3);
     constexpr std::array kForms{"is killed", "misses writes", "applies writes late", "answers no reads"};
     if (form == 0) site.kill(node);
-    if (form == 1) site.cluster().miss_writes(node, Seconds(60));
+    // No read shows a write that its only replica has dropped, so `late-writes` must cover the wait for its hint.
+    const bool is_only_replica = world.application.replication_factor == 1;
+    if (form == 1) site.cluster().miss_writes(node, is_only_replica ? kLateWrites : Seconds(60));
     if (form == 1) world.application.has_stale_replica = true;
     if (form == 2) site.cluster().delay_writes(node, dice.between(Millis(1), Seconds(3)), Seconds(60));
     if (form == 3) site.cluster().miss_reads(node, Seconds(60));
