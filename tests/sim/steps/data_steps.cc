@@ -92,6 +92,14 @@ void stall_cluster(World& world, Dice& dice) {
     world.history.note(fmt::format("all nodes of the {} stall", to_string(side)));
     world.disturbances.begin({std::string(to_string(side)), 0, [] {}});
     world.site(side).freeze_all();
+    // The writes of a copy have no follow-ups. The verify after it finds their late expiries.
+    for (const auto& one : world.view.migrations) {
+        if (!one.is_shadowed() || one.is_copied || one.primary() == side) continue;
+        for (const auto* partition : world.partitions_of(one.name)) {
+            world.may_differ.insert(partition);
+            world.ever_differed.insert(partition);
+        }
+    }
     for (int count = dice.between(1, 2); count > 0; --count) {
         auto& partition = *dice.pick(partitions);
         const auto row = dice.between(0, kRows - 1);

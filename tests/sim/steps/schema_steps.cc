@@ -77,6 +77,7 @@ void rename_key(World& world, Dice& /*dice*/, AppTable& table) {
     }
     table.key_columns[0] = name;
     table.key_form = gets_tenants ? KeyForm::tenant : KeyForm::other_name;
+    world.habits.check(world);  // These are new statements, and the gates know only those that were sent.
 }
 
 void truncate(World& world, Dice& /*dice*/, AppTable& table) {
