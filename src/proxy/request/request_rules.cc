@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "base/inject.h"
 #include "proxy/client/paging.h"
 #include "proxy/plan/cdc_read.h"
 #include "proxy/plan/closed_rows.h"
@@ -116,7 +117,6 @@ routing::Phase preparing_phase(const Plan& plan, const ShardServices& shard) {
     const auto phase = phases.empty() ? router.default_phase() : routing::meet(phases);
     // Either cluster can prepare it. Applications prepare all their statements when they start.
     const auto side = routing::primary_of(phase);
-    const bool is_replaced = side == routing::primary_of(router.default_phase()) && side != router.metadata_side();
     const bool is_down = context.cluster(side).is_down() || !shard.pool(side).topology();
     const auto has_tables = [&](routing::Side one) {
         const auto schema = context.cluster(one).schema();
@@ -124,6 +124,11 @@ routing::Phase preparing_phase(const Plan& plan, const ShardServices& shard) {
                    return schema->table(part.keyspace, part.table) != nullptr;
                });
     };
+    // A cluster that has a stand-in may be up, and serve a table that the stand-in lacks.
+    const bool is_needed =
+        !is_down && has_tables(side) && !has_tables(routing::other(side)) && !INJECT("proxy.prepare_without_table");
+    const bool is_replaced =
+        side == routing::primary_of(router.default_phase()) && side != router.metadata_side() && !is_needed;
     // The statement may name a table that only the other cluster has and serves.
     const bool is_served_there = std::ranges::any_of(plan.parts, [&](const PlanPart& part) {
         return router.has_rows_on(routing::other(side), part.keyspace, part.table);
