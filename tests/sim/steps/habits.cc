@@ -35,6 +35,17 @@ void Habits::add(const std::string& user, const Partition& partition, Kind kind)
     habits_.push_back({user, &partition, kind});
 }
 
+void Habits::copy_roles(World& world, const std::function<void()>& command) {
+    std::vector<std::pair<Habit*, routing::Side>> refused;
+    for (auto& habit : habits_) {
+        const auto authority = world.authority_of(*habit.partition);
+        const bool is_one_sided = one_sided_.contains(habit.user) && !locked_out_.contains(habit.user);
+        if (is_one_sided && !habit.is_allowed_on(world, authority)) refused.emplace_back(&habit, authority);
+    }
+    command();
+    for (const auto& [habit, authority] : refused) habit->is_accepted |= habit->is_allowed_on(world, authority);
+}
+
 void Habits::learn(World& world, const std::string& user) {
     for (auto& habit : habits_) {
         if (habit.user != user || !habit.partition->table().is_in_use) continue;

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <optional>
 #include <set>
 #include <string>
@@ -23,6 +24,10 @@ class Habits {
     void add(const std::string& user, const Partition& partition, Kind kind);
     /// The user may not log in any more, whenever its authority gets that change. learn() must follow.
     void lock_out(const std::string& user) { locked_out_.insert(user); }
+    /// The user's rights have changed on one cluster alone.
+    void change_on_one_side(const std::string& user) { one_sided_.insert(user); }
+    /// Runs `roles copy`. It may undo a one-sided REVOKE on an authority, which then accepts the request again.
+    void copy_roles(World& world, const std::function<void()>& command);
     /// Asks the authorities which of the user's requests they accept, and then judges Penumbra.
     void learn(World& world, const std::string& user);
     /// Sends every request through Penumbra. An error that is no refusal decides nothing.
@@ -47,6 +52,7 @@ class Habits {
 
     std::vector<Habit> habits_;
     std::set<std::string> locked_out_;
+    std::set<std::string> one_sided_;
 };
 
 /// Only the nightly read has this word, so that a guardrail can refuse it alone.

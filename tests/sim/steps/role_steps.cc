@@ -82,7 +82,9 @@ void change_rights(World& world, Dice& dice) {
     change_roles(world, place, statement);
     world.habits.learn(world, user);
     world.users_with_remedies.insert(user);
-    if (place == Place::source || place == Place::target) await_notice();
+    if (place != Place::source && place != Place::target) return;
+    world.habits.change_on_one_side(user);
+    await_notice();
 }
 
 void lock_out_service(World& world, Dice& dice) {

@@ -293,7 +293,13 @@ CommandResult World::command(const Words& words, Nanos patience) {
         for (const auto* partition : partitions_of(words.at(1))) ever_differed.insert(partition);
     }
     is_failing_over = words[0] == "failover" && !is_dry_run;
-    auto result = deployment.run(words, patience);
+    CommandResult result;
+    const auto run = [&] { result = deployment.run(words, patience); };
+    if (words[0] == "roles") {
+        habits.copy_roles(*this, run);
+    } else {
+        run();
+    }
     is_failing_over = false;
     if (words[0] == "cleanup") cleaned_until = Clock::system().wall_micros();
     if (!is_dry_run) allow_scans();
