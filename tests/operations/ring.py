@@ -12,6 +12,7 @@ import support
 from application import connect, outcome
 from cassandra import ConsistencyLevel
 from cassandra.auth import PlainTextAuthProvider
+from cassandra.cluster import Session
 from cassandra.query import SimpleStatement
 from support import CassandraCluster, eventually, run_tool
 
@@ -40,6 +41,7 @@ class Ring:
             self._cleanup.callback(self.cluster.down)
         self._admin = connect(self.addresses, SUPERUSER)
         self._cleanup.callback(self._disconnect)
+        self._wait_until_joined()
         self.execute(f"ALTER KEYSPACE system_auth WITH {replication()}")
         self.repair("system_auth")
 
@@ -116,6 +118,18 @@ class Ring:
 
     def _home(self, node: int) -> Path:
         return Path(self.cluster.status()["directory"]) / f"node{node}"
+
+    def _wait_until_joined(self) -> None:
+        """A node refuses to change a replication factor until gossip has told it the tokens of every other node."""
+        for address in self.addresses:
+            session = connect([address], SUPERUSER)
+
+            def has_all_tokens(session: Session = session) -> bool:
+                peers = session.execute("SELECT tokens FROM system.peers")
+                return sum(bool(peer[0]) for peer in peers) == len(NODES) - 1
+
+            with session.cluster:
+                eventually(has_all_tokens, f"{address} has the tokens of the other nodes", 60, interval=0.5)
 
     def _wait_until_whole(self) -> None:
         """Afterwards each node coordinates a read that requires all nodes."""
