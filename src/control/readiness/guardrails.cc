@@ -161,12 +161,13 @@ Task<Status> Guardrails::refresh(Deadline by) {
     const auto since = next_.since();
     if (read_at_ == since) co_return ok();
     AWAIT_VALUE(auto settings, next_.settings(by));
-    if (read_at_ && settings != settings_ && switches_in(settings) != switches_in(settings_) &&
-        !INJECT("control.trust_earlier_prepare"))
-        ++version_;
+    const auto now = Shard::here().clock().now();
+    const bool may_differ = settings.empty() ? now - version_at_ >= UserGate::kTrusted
+                                             : settings != settings_ && switches_in(settings) != switches_in(settings_);
+    if (read_at_ && may_differ && !INJECT("control.trust_earlier_prepare")) ++version_;
+    if (!read_at_ || may_differ) version_at_ = now;
     settings_ = std::move(settings);
     read_at_ = since;
-    const auto now = Shard::here().clock().now();
     std::erase_if(causes_, [now](const auto& one) { return now - one.second.judged_at > std::chrono::hours(24); });
     co_return ok();
 }

@@ -30,7 +30,7 @@ class Guardrails {
     /// Closed if a setting refuses what a user has demanded. It also takes the refusals out of `used` whose limit has
     /// been removed or raised. `users` must have judged the same users.
     Task<GateResult> judge(proxy::Usage::Snapshot* used, const UserGate* users, Deadline by);
-    /// Grows when judge() reads a changed guardrail or feature flag.
+    /// Grows when judge() reads a changed guardrail or feature flag, and every ten minutes if it cannot read them.
     std::uint64_t version() const { return version_; }
 
   private:
@@ -50,6 +50,7 @@ class Guardrails {
     ClusterProbe& current_;
     ServerSettings settings_;
     std::uint64_t version_ = 0;
+    SteadyTime version_at_;
     std::optional<SteadyTime> read_at_;                ///< `settings_` is of this time or later
     std::unordered_map<std::uint64_t, Cause> causes_;  ///< by Incident::key()
 };

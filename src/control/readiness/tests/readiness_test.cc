@@ -678,6 +678,26 @@ Task<std::string> await_usage_note(Book* book, std::string name) {
     }
 }
 
+TEST(HiddenSettings, AStatementIsPreparedAgainAfterTenMinutes) {
+    ManualClock clock;
+    Shard shard{"control", clock};
+    proxy::Usage usage;
+    auto* const target = new PlayedProbe;
+    Readiness readiness{usage, std::make_unique<PlayedProbe>(), std::unique_ptr<ClusterProbe>(target)};
+    usage.add_statement(1, {{"shop", "orders"}, "SELECT 1"}, clock.now());
+    usage.add_demand({{"shop", "orders"}, "app", proxy::Measure::group_by, 1, clock.now()});
+    const auto passes_after = [&](Nanos time) {
+        clock.advance(time);
+        std::vector<GateResult> gates;
+        testing::run_here(shard, judge_into(&readiness, routing::Side::target, &gates));
+        return std::ranges::find(gates, MoveGate::statements_ready, &GateResult::gate)->passed;
+    };
+    EXPECT_TRUE(passes_after(Seconds(1)));
+    target->refusals["SELECT 1"] = "Guardrail group_by violated";
+    EXPECT_TRUE(passes_after(Seconds(599))) << "the first answer is cached";
+    EXPECT_FALSE(passes_after(Seconds(1)));
+}
+
 TEST(UsageKeeper, AGapStandsForEachNewEntryThatFindsNoRoom) {
     using Kind = proxy::UsageGap::Kind;
     const testing::TempDirectory directory;
