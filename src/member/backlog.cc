@@ -28,6 +28,7 @@ BacklogItem item_of(const schema::OwedSchemaChange& change) {
     sync::write_run(out, change.keyspace);
     sync::write_run(out, BytesView(change.primary_table.bytes));
     sync::write_run(out, BytesView(change.other_table.bytes));
+    sync::write_run(out, change.creator);
     return item;
 }
 
@@ -45,6 +46,8 @@ Result<schema::OwedSchemaChange> change_of(const BacklogItem& item) {
         TRY(const auto bytes, sync::read_run(in));
         TRY(*table, cql::Uuid::from_bytes(bytes));
     }
+    if (in.left() == 0) return change;  // of an earlier release
+    TRY(change.creator, sync::read_text(in));
     return change;
 }
 

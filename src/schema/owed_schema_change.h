@@ -35,6 +35,8 @@ struct OwedSchemaChange {
     std::string error;
     /// The table that it is about, as each cluster had it before; nil where there was none or it is not known.
     cql::Uuid primary_table, other_table;
+    /// Who created the keyspace or table on the primary: a StoredRoleChange without text. Empty for other changes.
+    std::string creator;
     bool in_flight = false;  ///< a client's request sees to it; not stored
     /// Only in the process that got the statement from its client; not stored.
     std::shared_ptr<const SentChange> sent = nullptr;

@@ -11,6 +11,7 @@
 #include "cluster/rights.h"
 #include "cluster/stored_roles.h"
 #include "cql/language/rewrite.h"
+#include "cql/types/type.h"
 #include "schema/role_rights.h"
 #include "schema/schema_there.h"
 
@@ -92,10 +93,9 @@ Task<Result<std::string>> namesake_refusal(cluster::Session* session, const Stor
     co_return std::string();
 }
 
-/// A server gives the creator of a role all permissions on it, and the sender's later changes of the role require them.
-Task<Status> grant_to_creator(cluster::Session* session, std::string role, std::string sender, Deadline by) {
-    const auto grant =
-        fmt::format("GRANT ALL PERMISSIONS ON ROLE {} TO {}", cql::string_literal(role), cql::string_literal(sender));
+/// A server gives the creator of a resource all permissions on it, and the sender's later changes require them.
+Task<Status> grant_to_creator(cluster::Session* session, std::string resource, std::string sender, Deadline by) {
+    const auto grant = fmt::format("GRANT ALL PERMISSIONS ON {} TO {}", resource, cql::string_literal(sender));
     const auto reply = co_await send_role_statement(session, grant, by);
     if (!cluster::is_result(reply)) co_return fail(Errc::conflict, cluster::error_text(reply));
     co_return ok();
@@ -130,6 +130,29 @@ Task<bool> RoleReplay::apply(OwedSchemaChange change) {
     }
     co_await conclude(std::move(change), &parts, std::move(outcome));
     co_return true;
+}
+
+Task<Status> RoleReplay::grant_created(const OwedSchemaChange* change, SchemaObject created) const {
+    const auto creator = StoredRoleChange::decode(change->creator);
+    const auto session = context_.cluster(change->to).session();
+    AWAIT_VALUE(const auto rights, cluster::read_user_rights(session.get(), creator.sender, deadline()));
+    if (rights && rights->unlimited) co_return ok();
+    const bool is_keyspace = created.name.empty();
+    if (!rights ||
+        !(is_keyspace ? rights->given.cover("CREATE", "") : rights->given.cover("CREATE", created.keyspace, "")))
+        co_return fail(Errc::conflict, creator.sender + " may not create it there");
+    const RoleStatement no_role_change;
+    AWAIT_VALUE(const auto why, namesake_refusal(session.get(), &creator, &no_role_change, deadline()));
+    if (!why.empty()) co_return fail(Errc::conflict, why);
+
+    const auto keyspace = cql::quote_identifier(created.keyspace);
+    std::vector resources{is_keyspace ? "KEYSPACE " + keyspace
+                                      : fmt::format("TABLE {}.{}", keyspace, cql::quote_identifier(created.name))};
+    if (const auto schema = session->schema(); is_keyspace && schema && cluster::has_function_permissions(*schema))
+        resources.push_back("ALL FUNCTIONS IN KEYSPACE " + keyspace);
+    for (const auto& resource : resources)
+        AWAIT_OK(grant_to_creator(session.get(), resource, creator.sender, deadline()));
+    co_return ok();
 }
 
 bool RoleReplay::is_replaced(const OwedSchemaChange& change, const RoleStatement& statement) const {
@@ -201,7 +224,8 @@ Task<RoleOutcome> RoleReplay::send(const OwedSchemaChange* change, const Parts* 
     auto text = with_hash(parts->stored.text, hash);
     auto outcome = co_await send_hashed(change, session.get(), std::move(text));
     if (!creates_for_sender || outcome.kind != Kind::applied) co_return outcome;
-    const auto granted = co_await grant_to_creator(session.get(), statement.role, sender, deadline());
+    auto resource = "ROLE " + cql::string_literal(statement.role);
+    const auto granted = co_await grant_to_creator(session.get(), std::move(resource), sender, deadline());
     if (!granted) {
         log_.error("the creator of a role lacks its permissions on it; run `penumbra roles copy`",
                    {kv("cluster", change->to), kv("role", statement.role), kv("error", granted.error().what)});

@@ -6,6 +6,7 @@
 
 #include "base/log.h"
 #include "schema/context.h"
+#include "schema/owed_schema.h"
 #include "schema/role_change.h"
 
 namespace penumbra::schema {
@@ -23,6 +24,9 @@ class RoleReplay {
 
     /// Settles the change or stores its refusal. Returns false if it has to be tried again before any later one.
     Task<bool> apply(OwedSchemaChange change);
+    /// Gives a client its permissions on a keyspace or table that Penumbra's user has just created for it. That
+    /// requires a role there with the client's name and password, which may create the object.
+    Task<Status> grant_created(const OwedSchemaChange* change, SchemaObject created) const;
 
   private:
     /// The parts of one pending change.

@@ -350,6 +350,16 @@ Task<std::optional<MadeThere>> SchemaKeeper::create_as_client(const OwedSchemaCh
     co_return std::nullopt;
 }
 
+Task<void> SchemaKeeper::grant_to_creator(const OwedSchemaChange* change) {
+    if (change->sent || change->creator.empty() || INJECT("schema.keep_created_object")) co_return;
+    const auto object = object_of(cql::parse(change->statement), change->keyspace);
+    const auto granted = co_await roles_.grant_created(change, object);
+    if (granted) co_return;
+    log_.error("the creator of a keyspace or table lacks its permissions on it; run `penumbra roles copy`",
+               {kv("cluster", change->to), kv("keyspace", object.keyspace), kv("name", object.name),
+                kv("error", granted.error().what)});
+}
+
 Task<MadeThere> SchemaKeeper::make_unless_shared(const OwedSchemaChange* change, std::string text) {
     const auto to = change->to;
     const auto& keyspace = change->keyspace;
@@ -369,6 +379,7 @@ Task<MadeThere> SchemaKeeper::make_unless_shared(const OwedSchemaChange* change,
         // The next pending change depends on this one: a CREATE is not sent while the schema shows the dropped table.
         // So do writes: a node that lacks the change would apply the former default TTL.
         if (made.is_made()) co_await await_agreement(&session(to), context_.cluster(to).topology());
+        if (made.is_made() && !made.was_there) co_await grant_to_creator(change);
         co_return made;
     }
     made.not_taken = !why;

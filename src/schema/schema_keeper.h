@@ -72,6 +72,8 @@ class SchemaKeeper {
     /// Runs a pending CREATE with the client's login. The server gives the creator all permissions on the new object.
     /// Returns nothing if Penumbra's user has to run the CREATE.
     Task<std::optional<MadeThere>> create_as_client(const OwedSchemaChange* change, std::string text);
+    /// Follows a CREATE that Penumbra's user has run because the client's login was lost with an earlier process.
+    Task<void> grant_to_creator(const OwedSchemaChange* change);
     /// The columns of a pending ALTER TABLE .. DROP that a later pending change adds again.
     std::set<std::string> columns_added_later(const OwedSchemaChange& drop) const;
     /// False: what has to be resynced is not on disk yet.

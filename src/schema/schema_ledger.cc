@@ -37,13 +37,14 @@ Result<OwedSchemaChange> read_change(storage::Database::Query& query) {
     change.error = query.text(6);
     TRY(change.primary_table, cql::Uuid::parse(query.text(7)));
     TRY(change.other_table, cql::Uuid::parse(query.text(8)));
+    change.creator = query.text(9);
     return change;
 }
 
 Result<std::vector<OwedSchemaChange>> read_changes(storage::Database& db) {
     auto query = db.query(
-        "SELECT id, cluster, statement, keyspace, at, state, error, primary_table, other_table FROM changes ORDER BY "
-        "id");
+        "SELECT id, cluster, statement, keyspace, at, state, error, primary_table, other_table, creator FROM changes "
+        "ORDER BY id");
     std::vector<OwedSchemaChange> all;
     for (;;) {
         TRY(const bool row, query.step());
@@ -56,7 +57,7 @@ Result<std::vector<OwedSchemaChange>> read_changes(storage::Database& db) {
 Status write_change(storage::Database& db, const OwedSchemaChange& change) {
     auto query = db.query(
         "INSERT OR REPLACE INTO changes (id, cluster, statement, keyspace, at, state, error, primary_table, "
-        "other_table) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?)");
+        "other_table, creator) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?)");
     return query.bind(static_cast<std::int64_t>(change.id))
         .bind(routing::to_string(change.to))
         .bind(change.statement)
@@ -66,7 +67,18 @@ Status write_change(storage::Database& db, const OwedSchemaChange& change) {
         .bind(change.error)
         .bind(to_string(change.primary_table))
         .bind(to_string(change.other_table))
+        .bind(change.creator)
         .run();
+}
+
+/// The column is optional in format 1. An earlier release names its columns, and so still reads and writes the file.
+Status add_creator_column(storage::Database& db) {
+    {
+        auto column = db.query("SELECT 1 FROM pragma_table_info('changes') WHERE name = 'creator'");
+        TRY(const bool exists, column.step());
+        if (exists) return ok();
+    }
+    return db.execute("ALTER TABLE changes ADD COLUMN creator TEXT NOT NULL DEFAULT ''");
 }
 
 Result<std::vector<SeenTable>> read_tables(storage::Database& db) {
@@ -156,6 +168,7 @@ Result<std::unique_ptr<SqliteSchemaLedger>> SqliteSchemaLedger::open(const std::
         TRY(db.execute(fmt::format("PRAGMA user_version = {}", kVersion)));
         TRY(transaction.commit());
     }
+    TRY(add_creator_column(db));
     return std::unique_ptr<SqliteSchemaLedger>(
         new SqliteSchemaLedger(std::unique_ptr<State>(new State{std::move(db)})));
 }

@@ -144,6 +144,7 @@ Task<MadeThere> make_there(cluster::Session* there, cql::ddl::Options options, s
         const auto now = Shard::here().clock().now();
         const auto schema = co_await there->schema_as_of(now, Deadline{now + timeout});
         if (schema && cql::ddl::effect_of(cql::parse(text), keyspace, *schema.value()) == cql::ddl::Effect::there) {
+            made.was_there = true;
             record.outcome = Outcome::translated;
             record.changes.push_back(
                 {"refused: " + std::exchange(record.error, {}), "the cluster already has this change"});

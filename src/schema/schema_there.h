@@ -18,6 +18,7 @@ struct MadeThere {
     /// It was not refused: the cluster was not reached, or takes nothing now. The same again may work.
     bool not_taken = false;
     bool is_login_refused = false;  ///< the reason for `not_taken`
+    bool was_there = false;         ///< The cluster refused it because it already has the change.
     bool is_made() const {
         return record.outcome == SchemaChangeRecord::Outcome::same ||
                record.outcome == SchemaChangeRecord::Outcome::translated ||

@@ -3,6 +3,7 @@
 from concurrent.futures import ThreadPoolExecutor
 
 import notes
+import pytest
 from application import connect, outcome
 from ring import SUPERUSER
 from twins import ExtraRight, LastingError
@@ -67,10 +68,14 @@ def test_a_role_is_made_on_the_source_alone(begin) -> None:
         it.fail_over(unless_warned_of=billing.username)
 
 
-def test_a_user_creates_a_table_while_the_target_is_down(begin) -> None:
+@pytest.mark.parametrize("restarts", [False, True], ids=["running", "restarted"])
+def test_a_user_creates_a_table_while_the_target_is_down(begin, restarts: bool) -> None:
     it = begin()
     creator = it.create_user("creator", rights=("CREATE",))
     guest = it.create_user("guest", rights=())
+    if restarts:  # Penumbra then recognises the creator by its hash, which `roles copy` also makes equal.
+        ((salted,),) = it.source.read(f"SELECT salted_hash FROM system_auth.roles WHERE role = '{creator.username}'")
+        it.target.execute(f"ALTER ROLE {creator.username} WITH HASHED PASSWORD = '{salted}'")
     application = it.twins.proxied
     table = f"{application.keyspace}.coupons"
     sessions = [it.connect_beside(application, login) for login in (creator, guest)]
@@ -78,8 +83,12 @@ def test_a_user_creates_a_table_while_the_target_is_down(begin) -> None:
         it.migration.wait_for_cluster("target", "down")
         sessions[0].execute(f"CREATE TABLE {table} (system_domain_id uuid PRIMARY KEY)", timeout=90)
         sessions[0].execute(f"GRANT SELECT ON {table} TO {guest.username}", timeout=90)
+        if restarts:
+            it.process.restart()
     it.migration.wait_in_step()
     it.switch()
+    if restarts:
+        sessions = [it.connect_beside(application, login) for login in (creator, guest)]
     assert [outcome(lambda one=one: one.execute(f"SELECT * FROM {table}")) for one in sessions] == [[], []]
 
 

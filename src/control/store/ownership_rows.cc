@@ -22,10 +22,10 @@ constexpr std::string_view kDdlNotes = "notes/pending_ddl:";
 Rows ddl_rows(const std::vector<schema::OwedSchemaChange>& changes) {
     Rows rows;
     for (const auto& one : changes) {
-        set_note(
-            rows, fmt::format("{}{:020}", kDdlNotes, one.at),
-            encode_texts({std::string(routing::to_string(one.to)), std::string(to_string(one.state)), one.statement,
-                          one.keyspace, one.error, to_string(one.primary_table), to_string(one.other_table)}));
+        set_note(rows, fmt::format("{}{:020}", kDdlNotes, one.at),
+                 encode_texts({std::string(routing::to_string(one.to)), std::string(to_string(one.state)),
+                               one.statement, one.keyspace, one.error, to_string(one.primary_table),
+                               to_string(one.other_table), one.creator}));
     }
     return rows;
 }
@@ -47,6 +47,7 @@ Result<std::vector<schema::OwedSchemaChange>> ddl_in(const Rows& rows) {
         change.error = texts[4];
         TRY(change.primary_table, cql::Uuid::parse(texts[5]));
         TRY(change.other_table, cql::Uuid::parse(texts[6]));
+        if (texts.size() > 7) change.creator = texts[7];
     }
     return changes;
 }

@@ -15,7 +15,6 @@
 #include "proxy/client/login_verifiers.h"
 #include "proxy/ddl/authorization.h"
 #include "proxy/shard/shard_services.h"
-#include "schema/role_change.h"
 
 namespace penumbra::proxy {
 
@@ -75,11 +74,8 @@ Task<std::uint64_t> leave_role_pending(ShardServices* shard, ClientPtr client, s
     const auto statement = RoleStatement::parse(text);
     auto hash = statement.hash;
     if (statement.sets_password && hash.empty()) hash = co_await read_hash_on(shard, first, statement.role);
-    schema::StoredRoleChange stored{change.sent->login->user, schema::with_hash(text, hash)};
-    if (!is_configured_login(*shard, client->identity(), change.to)) {
-        if (sender_hash.empty()) sender_hash = co_await read_hash_on(shard, first, stored.sender);
-        stored.fingerprint = schema::fingerprint_of(sender_hash);
-    }
+    auto stored = co_await stored_sender(shard, client, change.to, std::move(sender_hash));
+    stored.text = schema::with_hash(text, hash);
     change.statement = stored.encode();
     change.at = Shard::here().clock().wall_micros();
     change.state = schema::OwedSchemaChange::State::owed;
@@ -221,6 +217,15 @@ Task<FirstOutcome> run_on_first(ShardServices* shard, ClientPtr client, routing:
 }
 
 }  // namespace
+
+Task<schema::StoredRoleChange> stored_sender(ShardServices* shard, ClientPtr client, routing::Side to,
+                                             std::string hash) {
+    schema::StoredRoleChange stored{client->identity().login(to, Role::primary)->user, {}};
+    if (is_configured_login(*shard, client->identity(), to)) co_return stored;
+    if (hash.empty()) hash = co_await read_hash_on(shard, routing::other(to), stored.sender);
+    stored.fingerprint = schema::fingerprint_of(hash);
+    co_return stored;
+}
 
 Task<void> change_role(ShardServices* shard, ClientPtr client, std::int16_t stream, std::string text,
                        std::string keyspace, cluster::Traced traced) {

@@ -15,6 +15,7 @@
 #include "proxy/client/backend_reply.h"
 #include "proxy/ddl/authorization.h"
 #include "proxy/ddl/key_change.h"
+#include "proxy/ddl/role_change.h"
 #include "proxy/shard/shard_services.h"
 #include "schema/schema_agreement.h"
 #include "schema/schema_there.h"
@@ -340,8 +341,11 @@ Task<std::optional<Bytes>> Work::follow(const Work* work, sync::Acceptance accep
     if (made.not_taken || (!made.is_made() && cql::ddl::is_kept(*work->statement) && !work->alters_missing_table())) {
         change.state = made.not_taken ? State::owed : State::refused;
         change.error = made.record.error;
-        if (auto login = work->client->identity().login(work->there(), Role::primary); login && work->has_creator())
+        if (auto login = work->client->identity().login(work->there(), Role::primary); login && work->has_creator()) {
             change.sent = std::make_shared<const schema::SentChange>(schema::SentChange{{}, std::move(login)});
+            const auto creator = co_await stored_sender(work->shard, work->client, work->there(), std::string());
+            change.creator = creator.encode();
+        }
         co_await leave_pending(work, std::move(change));
     } else {
         co_await work->context().owed_schema->settle(change.id);

@@ -23,6 +23,7 @@ TEST(SchemaLedger, WhatIsOwedAndSeenOutlivesTheProcess) {
             change = loop.run<OwedSchemaChange>([&] { return owed.begin(change); });
             change.state = OwedSchemaChange::State::refused;
             change.error = "a view needs it";
+            change.creator = "AS 'app' ";
             if (change.id == 1) loop.run_void([&] { return owed.update(change); });
             if (change.id == 3) loop.run_void([&] { return owed.settle(change.id); });
         }
@@ -42,6 +43,7 @@ TEST(SchemaLedger, WhatIsOwedAndSeenOutlivesTheProcess) {
     ASSERT_EQ(left.size(), 2U);
     EXPECT_EQ(left[0].state, OwedSchemaChange::State::refused);
     EXPECT_EQ(left[0].error, "a view needs it");
+    EXPECT_EQ(left[0].creator, "AS 'app' ");
     EXPECT_EQ(left[0].other_table, cql::Uuid::random(1, 2));
     EXPECT_EQ(left[1].statement, "CREATE TABLE ks.t (k int PRIMARY KEY)");
     EXPECT_EQ(left[1].state, OwedSchemaChange::State::asked);

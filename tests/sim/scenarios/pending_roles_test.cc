@@ -45,6 +45,13 @@ void crash_and_restart(Scenario& scenario) {
     scenario.deployment().start_all();
 }
 
+void lose_leader(Scenario& scenario) {
+    auto& leader = scenario.leader();
+    leader.is_wanted = false;
+    leader.host.lose_disk();
+    scenario.avoid(leader);
+}
+
 std::string verdict_of_failover(Scenario& scenario, Side to) {
     const std::string side(to_string(to));
     return scenario.world().command({"failover", "acme", "--to", side, "--dry-run", "-o", "json"}).output;
@@ -80,12 +87,7 @@ TEST(PendingRoles, TheyReachAReturningShadowInOrder) {
             EXPECT_EQ(scenario.migration("acme").sync, "behind");
             expect_no_stored_password(scenario);
             if (event == Event::restart) crash_and_restart(scenario);
-            if (event == Event::new_leader) {
-                auto& leader = scenario.leader();
-                leader.is_wanted = false;
-                leader.host.lose_disk();
-                scenario.avoid(leader);
-            }
+            if (event == Event::new_leader) lose_leader(scenario);
             regain(scenario, Side::target);
             const auto& target = scenario.world().site(Side::target).cluster();
             EXPECT_TRUE(target.accepts_login("billing", "second"));
@@ -171,6 +173,47 @@ TEST(PendingRoles, ACreatorGetsItsRightsOnAClusterThatWasDown) {
         EXPECT_TRUE(target.cluster().allows("billing", Right::modify, "shop", "coupons"));
         EXPECT_FALSE(target.cluster().allows(kReader, Right::modify, "shop", "theirs"));
     });
+}
+
+TEST(PendingRoles, ACreatorKeepsItsTablesAcrossARestart) {
+    for (const bool is_fleet : {false, true}) {
+        Scenario::play(is_fleet ? Words{"logins", "fleet"} : Words{"logins"}, [is_fleet](Scenario& scenario) {
+            auto& target = scenario.world().site(Side::target);
+            scenario.world().site(Side::source).execute("GRANT CREATE ON ALL KEYSPACES TO " + kReader);
+            scenario.world().site(Side::source).execute("CREATE ROLE billing");
+            begin_without(scenario, Side::target);
+            target.execute("CREATE TABLE shop.theirs (code text PRIMARY KEY)");
+            send_as(scenario, kReader,
+                    {"CREATE KEYSPACE mine WITH replication = {'class': 'NetworkTopologyStrategy', 'datacenter1': 1}",
+                     "CREATE TABLE shop.coupons (code text PRIMARY KEY)", "GRANT MODIFY ON shop.coupons TO billing",
+                     "CREATE TABLE IF NOT EXISTS shop.theirs (code text PRIMARY KEY)"});
+            send_as(scenario, kAdmin, {"CREATE TABLE mine.notes (id int PRIMARY KEY)"});
+            (is_fleet ? lose_leader : crash_and_restart)(scenario);
+            regain(scenario, Side::target);
+            EXPECT_TRUE(target.cluster().allows(kReader, Right::modify, "mine", "notes"));
+            EXPECT_TRUE(target.cluster().allows(kReader, Right::modify, "shop", "coupons"));
+            EXPECT_TRUE(target.cluster().allows("billing", Right::modify, "shop", "coupons"));
+            EXPECT_FALSE(target.cluster().allows(kReader, Right::modify, "shop", "theirs"));
+        });
+    }
+}
+
+TEST(PendingRoles, ARestartGivesNoTableToANamesakeOrToAUserThatMayNotCreateIt) {
+    for (const std::string change :
+         {"REVOKE CREATE ON ALL KEYSPACES FROM reader", "ALTER ROLE reader WITH LOGIN = false",
+          "ALTER ROLE reader WITH PASSWORD = 'of somebody else'"}) {
+        Scenario::play({"logins"}, [&change](Scenario& scenario) {
+            auto& target = scenario.world().site(Side::target);
+            scenario.world().site(Side::source).execute("GRANT CREATE ON ALL KEYSPACES TO " + kReader);
+            begin_without(scenario, Side::target);
+            target.execute(change);
+            send_as(scenario, kReader, {"CREATE TABLE shop.coupons (code text PRIMARY KEY)"});
+            crash_and_restart(scenario);
+            regain(scenario, Side::target);
+            EXPECT_TRUE(target.cluster().catalog().table("shop", "coupons")) << change;
+            EXPECT_FALSE(target.cluster().allows(kReader, Right::modify, "shop", "coupons")) << change;
+        });
+    }
 }
 
 TEST(PendingRoles, AClusterGetsAPendingTableFromAClientThatItRefuses) {
