@@ -188,6 +188,8 @@ Task<Result<SetAsideReport>> SetAside::carry_out(Action action, SetAsideOrder or
     for (const auto& entry : entries) ids += fmt::format("{}{}", ids.empty() ? "" : ", ", entry.entry.id.value());
     audit.gates.push_back({MoveGate::nothing_set_aside, false, fmt::format("entries {}", ids.empty() ? "none" : ids)});
     AWAIT_OK(coordinator_.note_in_audit(std::move(audit)));
+    // The replay sends retried writes to a primary from the youngest on, so it must see them in that order.
+    if (action == Action::retry) std::ranges::sort(entries, std::greater(), [](auto& one) { return one.entry.id; });
     for (auto& entry : entries) {
         const auto id = entry.entry.id.value();
         auto done = co_await act(action, std::move(entry));
@@ -197,6 +199,7 @@ Task<Result<SetAsideReport>> SetAside::carry_out(Action action, SetAsideOrder or
             report.failed.push_back({id, done.error().what});
         }
     }
+    if (action == Action::retry) std::ranges::reverse(report.done);
     // A crash after the response must not bring the entries back as rejected.
     co_await sync::flush(&journal_);
     report.left = journal_.set_aside_entries(number, kAll).size();

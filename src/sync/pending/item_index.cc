@@ -112,6 +112,16 @@ const Item* ItemIndex::find(Group group, routing::ScopeId scope, const Rows& row
     return group == Group::statements ? search(0, cql::kMinToken, cql::kMinToken) : nullptr;
 }
 
+const Item* ItemIndex::next_statement(const Item& item, const Rows& rows, const Filter& accepts) const {
+    const auto own = key_of(Group::statements, item, &rows);
+    auto end = own;
+    end.position = kEnd;
+    for (auto at = keys_.upper_bound(own); at != keys_.end() && at->first < end; ++at) {
+        if (accepts(*at->second)) return at->second;
+    }
+    return nullptr;
+}
+
 bool ItemIndex::has_statement(routing::ScopeId scope, const Filter& accepts) const {
     const Key last{Group::statements, scope, SIZE_MAX, cql::kMaxToken, 0, kEnd};
     return find_between({Group::statements, scope}, last, accepts) != nullptr;

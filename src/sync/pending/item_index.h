@@ -51,6 +51,9 @@ class ItemIndex {
     /// search begins at the youngest. Null if there is none.
     const Item* find(Group group, routing::ScopeId scope, const Rows& rows, const Filter& accepts = {},
                      Position before = kEnd) const;
+    /// The oldest statement that is younger than `item`, has the token of `rows`, and passes the filter. Null if there
+    /// is none.
+    const Item* next_statement(const Item& item, const Rows& rows, const Filter& accepts) const;
     /// Whether a statement of the scope passes the filter.
     bool has_statement(routing::ScopeId scope, const Filter& accepts) const;
     /// The items of Group::resyncs that have the same rows as `item`.

@@ -73,6 +73,8 @@ std::optional<Step> delivery_step(const Item& item, const ItemProgress& progress
     if (item.kind == Item::Kind::unconfirmed && progress.delivery == Delivery::unsent)
         return Step{Action::send_to_primary};
     if (facts.awaits_schema) return kAwaitState;
+    // Clients read the primary, so it gets a deletion before the write that the deletion covers.
+    if (facts.younger_retry && !INJECT("sync.retry_oldest_first")) return wait_for(*facts.younger_retry);
     return Step{item.kind == Item::Kind::list_write ? Action::send_without_elements : Action::send};
 }
 

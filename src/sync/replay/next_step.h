@@ -86,6 +86,8 @@ struct ItemFacts {
     bool is_overtaken = false;   ///< Its table was truncated or dropped, or has lost a column, since.
     bool is_recovered = false;   ///< It is from before a restart, so it may have been replayed already.
     bool awaits_schema = false;  ///< The cluster is about to get an older schema change of its table.
+    /// The next retried mutation of its partitions. Only for a retried mutation whose cluster is the primary.
+    std::optional<journal::EntryId> younger_retry = {};
 
     // Of a resync or a promotion.
     bool is_counter = false;

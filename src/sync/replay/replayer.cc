@@ -214,6 +214,8 @@ void Replayer::advance(const QueuedPtr& queued, bool has_turn) {
     } else if (step.action == Action::claim && (has_turn || !item.is_range())) {
         if (item.is_range()) scheduler_.range_began(item.scope());
         if (item.is_statement()) context_.follow_ups.rows().set_resynced(item.id(), true);
+        // Older retries may wait for it since the cluster was the primary, and its resync waits for them.
+        if (item.entry.is_retried) queue_.wake({Signal::Kind::item, item.id().value()});
         claims_.claim(queued);
         queue_.check(queued);
     } else if (has_turn || step.action == Action::promote) {

@@ -82,6 +82,19 @@ TEST_F(ItemIndexTest, ItFindsTheYoungestStatementOfAPartition) {
     EXPECT_EQ(index.find(Group::statements, scope, row(3)), anywhere);
 }
 
+TEST_F(ItemIndexTest, ItFindsTheNextStatementOfAPartition) {
+    const auto* first = add(statement({row(1), row(2)}));
+    const auto* second = add(statement({row(1)}));
+    add(resync(row(2)));
+    add(statement({row(3)}));
+    const auto* third = add(statement({row(1)}));
+    const ItemIndex::Filter any = [](const Item&) { return true; };
+    EXPECT_EQ(index.next_statement(*first, row(1), any), second);
+    EXPECT_EQ(index.next_statement(*first, row(1), [&](const Item& item) { return &item != second; }), third);
+    EXPECT_EQ(index.next_statement(*third, row(1), any), nullptr);
+    EXPECT_EQ(index.next_statement(*first, row(2), any), nullptr);
+}
+
 TEST_F(ItemIndexTest, ARangeMeetsThePartitionsInIt) {
     Rows around{"app", "rows", {}};
     around.range = tokens_of(row(1));

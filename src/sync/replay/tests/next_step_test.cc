@@ -101,6 +101,7 @@ TEST_F(NextStepTest, AMutation) {
         {"new", mutation, {}, {}, {Action::send}},
         {"sent", mutation, sent, {}, {Action::acknowledge}},
         {"behind a schema change", mutation, {}, {.awaits_schema = true}, for_state},
+        {"behind a younger retry", retried, {}, {.is_primary = true, .younger_retry = other}, for_other},
         {"refused", mutation, refused, {}, {Action::claim}},
         {"refused by a primary", mutation, refused, {.is_primary = true}, rejects("no")},
         {"refused, no rows", with(mutation, &Item::rows, std::vector<Rows>()), refused, {}, rejects("no")},
