@@ -1,9 +1,10 @@
 #include "control/store/book.h"
-#include "control/model/overlaps.h"
 
 #include <algorithm>
 
 #include <fmt/format.h>
+
+#include "control/model/overlaps.h"
 
 namespace penumbra::control {
 
@@ -22,6 +23,7 @@ void follow_phase(const Migration& migration, sync::ReplayScope& scope) {
     scope.primary = routing::primary_of(migration.phase);
     scope.is_proven = migration.sync.proven_at.has_value();
     scope.switched_at = migration.sync.switched_at;
+    if (scope.has_unexplained_values) scope.unexplained_until = Shard::here().clock().wall_micros();
     scope.has_unexplained_values = has_unexplained_values(migration.sync);
     scope.crashed_at = migration.sync.writer_died_at;
     scope.is_in_doubt = migration.sync.is_in_doubt();
@@ -289,8 +291,8 @@ Task<Status> Book::set_cluster(routing::Side side, ClusterRecord record) {
 void ReplayScopes::update(const std::map<routing::ScopeId, Migration>& migrations, routing::Phase default_phase,
                           std::optional<WallMicros> default_since, const routing::TenantColumns& tenant_column) {
     // The default scope is listed also while it is not shadowed: no cancel says that its entries are obsolete.
-    sync::ReplayScope rest{{}, tenant_column, default_since.value_or(0) - kUnknownTimestampMargin,
-                           routing::primary_of(default_phase)};
+    sync::ReplayScope rest{
+        {}, tenant_column, default_since.value_or(0) - kUnknownTimestampMargin, routing::primary_of(default_phase)};
     rest.is_shadowed = routing::is_shadowed(default_phase);
     if (rest.is_shadowed) {
         for (const auto& [id, migration] : migrations) rest.scope.except.push_back(migration.scope);

@@ -23,8 +23,11 @@ struct ReplayScope {
     std::string name = {};                                   ///< of the migration, for the log
     std::optional<std::int64_t> switched_at = std::nullopt;  ///< when the primary last changed
     bool has_unexplained_values = false;  ///< the shadow may have values that no pending write accounts for
-    std::int64_t crashed_at = 0;          ///< if not 0, a write from before may be on one cluster without an entry
-    bool is_in_doubt = false;             ///< an event since the last verify may have left differences
+    /// When that last ended. A verify can take such a value for the effect of an entry, and appends resyncs at its end.
+    /// So the resyncs of entries up to this wall time still save what they remove.
+    std::int64_t unexplained_until = 0;
+    std::int64_t crashed_at = 0;  ///< if not 0, a write from before may be on one cluster without an entry
+    bool is_in_doubt = false;     ///< an event since the last verify may have left differences
     std::int64_t shadow_since = 0;
     std::vector<Extent> doubts = {Extent::all()};  ///< a difference in other rows is news
 };

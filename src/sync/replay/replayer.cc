@@ -108,9 +108,6 @@ Task<void> Replayer::follow_control() {
         queue_.wake({Signal::Kind::state});
         for (const auto& [scope, work] : scopes_) {
             if (work.promotion && !work.promotion->is_wanted()) work.promotion->progress().notify();
-            const auto known =
-                queue_.find_if(scope, [](const QueuedItem&) { return true; }) ? facts_.scope(scope) : nullptr;
-            if (known && known->has_unexplained_values) resyncer_.suspect_pending(scope);
         }
         wake_.notify();
         co_await Notifier::wait_for_any(notifiers, seen, Deadline::never(), &stop_);

@@ -181,9 +181,8 @@ void Resyncer::choose_undo(const Target& target, WorkOptions& work) {
     const bool is_unexplained = target.step.scope->has_unexplained_values && !INJECT("sync.resync_without_undo");
     // A verify cannot always tell a lost write from a pending one.
     const bool was_held_back = target.step.queued->progress.held_back_at.has_value();
-    const auto suspected = suspected_at_.find(item.scope());
-    const bool was_suspected = suspected != suspected_at_.end() && item.entry.appended_at <= suspected->second &&
-                               !INJECT("sync.forget_suspect_primary");
+    const bool was_suspected =
+        item.entry.appended_at <= target.step.scope->unexplained_until && !INJECT("sync.forget_suspect_primary");
     if (!rows.partition_key.empty() && !follows_failover && !is_unexplained && !was_held_back && !was_suspected)
         work.evidence.undo = nullptr;
     work.saves_additions = is_unexplained;

@@ -24,10 +24,6 @@ class Resyncer {
     Task<StepOutcome> requeue(RunningStep step);
     Task<StepOutcome> add_follow_up(RunningStep step);
 
-    /// The scope's shadow may have values that no entry accounts for. A verify can take such a value for the effect of
-    /// an entry that is pending now, so their resyncs save what they remove, also after the verify.
-    void suspect_pending(routing::ScopeId scope) { suspected_at_[scope] = Shard::here().clock().wall_micros(); }
-
     std::uint64_t resyncs() const { return resyncs_; }
     std::uint64_t rows_read() const { return rows_read_; }
 
@@ -73,7 +69,6 @@ class Resyncer {
     /// The items of a table that differs between the clusters share one wait.
     std::map<std::pair<std::string, std::string>, Mismatch> mismatches_;
     std::set<std::tuple<routing::ScopeId, std::int64_t, Rows>> partitions_since_crash_;  ///< see resync_partition()
-    std::map<routing::ScopeId, std::int64_t> suspected_at_;                              ///< see suspect_pending()
     SteadyTime replicas_away_until_{};                                                   ///< see AllReplicas
     std::atomic<std::uint64_t> resyncs_{0};
     std::atomic<std::uint64_t> rows_read_{0};
