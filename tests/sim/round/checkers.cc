@@ -116,6 +116,7 @@ void Checkers::observe(Side side, const Change& change) {
     if (!partition) return;
     world_.history.note(fmt::format("Penumbra writes to the {}: {}", to_string(side), change.statement),
                         partition->name());
+    written_at_[partition] = elapsed();
     if (world_.is_restoring || partition->mismatch(partition->select(), change.before, elapsed())) return;
     const auto wrong = partition->mismatch(partition->select(), change.after, elapsed());
     if (!wrong) return;
@@ -224,8 +225,11 @@ void Checkers::check_shadows() {
         world_.history.count("claims of in_step judged");
         if (world_.features.has(Feature::cold_table)) check_cold_table(migration);
         for (const auto* partition : world_.partitions_of(migration.name)) {
-            // A repair removes an unacknowledged write from the shadow cell by cell.
-            if (partition->is_excused || (migration.has_job && partition->has_unknown_write())) continue;
+            // A job or a follow-up removes an unacknowledged write from the shadow cell by cell.
+            const auto written = written_at_.find(partition);
+            const bool is_in_repair =
+                migration.has_job || (written != written_at_.end() && elapsed() - written->second < Millis(500));
+            if (partition->is_excused || (is_in_repair && partition->has_unknown_write())) continue;
             const auto stored = world_.site(shadow).cluster().read(partition->select());
             const auto wrong = stored ? partition->mismatch(partition->select(), stored.value(), elapsed())
                                       : "the error " + stored.error().what;

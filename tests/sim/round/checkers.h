@@ -1,5 +1,6 @@
 #pragma once
 
+#include <map>
 #include <vector>
 
 #include "sim/round/background_checker.h"
@@ -45,6 +46,7 @@ class Checkers {
     View previous_view_;
     Nanos supervised_at_{};  ///< an exit may have happened at any time since
     std::vector<Damage> damages_;
+    std::map<const Partition*, Nanos> written_at_;  ///< of the last background write that changed it
 };
 
 }  // namespace penumbra::sim::rounds
