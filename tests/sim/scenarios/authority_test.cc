@@ -181,12 +181,13 @@ TEST(Authority, ASourceThatLostRowsExpiresNoneOnTheTarget) {
         auto& world = scenario.world();
         scenario.begin("acme", Phase::target_primary);
         world.explain_differences();
-        // The search for expired rows has to read the source before Penumbra notices the restart.
-        for (int restart = 0; restart < 8; ++restart) {
+        // The search for expired rows has to read the source before Penumbra notices the restart. The pauses differ,
+        // so that the restarts meet it at different points.
+        for (int restart = 0; restart < 16; ++restart) {
             world.site(Side::source).kill_all();
             world.site(Side::source).cluster().lose_last_writes(Seconds(60));
             world.site(Side::source).start();
-            std::this_thread::sleep_for(Millis(5300));
+            std::this_thread::sleep_for(Millis(5100 + 130 * restart));
         }
         scenario.expect_nothing_lost("acme");
     });

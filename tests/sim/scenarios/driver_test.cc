@@ -1,5 +1,7 @@
 // What drivers send beside the application's rows: queries of system tables, and values that a server computes.
 
+#include <thread>
+
 #include <fmt/format.h>
 #include <gmock/gmock.h>
 
@@ -141,6 +143,31 @@ TEST(Driver, SeesATableThatOnlyTheTargetHasAfterTheMove) {
         EXPECT_THAT(
             answer_to(client, "SELECT column_name FROM system_schema.columns WHERE keyspace_name = ?", {"'shop'"}),
             HasSubstr("'note'"));
+    });
+}
+
+/// The proxy prepares each statement again. It drops the old schema's plans half a second after it has the new one, so
+/// some of these slow requests lose their statement's plan.
+TEST(Driver, GetsTheServersErrorForAPreparedStatementOfADroppedTable) {
+    Scenario::play({}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        world.set_distance(Side::source, Millis(500));
+        std::vector<std::thread> drivers;
+        const auto dropped_at = elapsed() + Seconds(20);
+        for (int id = 0; id < 50; ++id) {
+            drivers.emplace_back([&, id] {
+                Client client(scenario.deployment().contact_points());
+                const Request read{
+                    fmt::format("SELECT n AS n{} FROM shop.orders WHERE tenant_id = 'acme'", id), {}, true};
+                EXPECT_TRUE(client.execute(read));
+                std::this_thread::sleep_for(dropped_at + Millis(1 + 150 * id) - elapsed());
+                const auto result = client.execute(read);
+                EXPECT_THAT(result ? "rows" : result.error().what, HasSubstr("orders does not exist"));
+            });
+        }
+        std::this_thread::sleep_for(dropped_at - elapsed());
+        world.site(Side::source).execute("DROP TABLE shop.orders");
+        for (auto& driver : drivers) driver.join();
     });
 }
 
