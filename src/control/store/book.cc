@@ -1,10 +1,9 @@
 #include "control/store/book.h"
+#include "control/model/overlaps.h"
 
 #include <algorithm>
 
 #include <fmt/format.h>
-
-#include "control/model/overlaps.h"
 
 namespace penumbra::control {
 
@@ -291,8 +290,8 @@ Task<Status> Book::set_cluster(routing::Side side, ClusterRecord record) {
 void ReplayScopes::update(const std::map<routing::ScopeId, Migration>& migrations, routing::Phase default_phase,
                           std::optional<WallMicros> default_since, const routing::TenantColumns& tenant_column) {
     // The default scope is listed also while it is not shadowed: no cancel says that its entries are obsolete.
-    sync::ReplayScope rest{
-        {}, tenant_column, default_since.value_or(0) - kUnknownTimestampMargin, routing::primary_of(default_phase)};
+    sync::ReplayScope rest{{}, tenant_column, default_since.value_or(0) - kUnknownTimestampMargin,
+                           routing::primary_of(default_phase)};
     rest.is_shadowed = routing::is_shadowed(default_phase);
     if (rest.is_shadowed) {
         for (const auto& [id, migration] : migrations) rest.scope.except.push_back(migration.scope);
