@@ -153,8 +153,10 @@ TEST(Driver, GetsTheServersErrorForAPreparedStatementOfADroppedTable) {
         auto& world = scenario.world();
         world.set_distance(Side::source, Millis(500));
         std::vector<std::thread> drivers;
+        constexpr int kDrivers = 50;
+        drivers.reserve(kDrivers);
         const auto dropped_at = elapsed() + Seconds(20);
-        for (int id = 0; id < 50; ++id) {
+        for (int id = 0; id < kDrivers; ++id) {
             drivers.emplace_back([&, id] {
                 Client client(scenario.deployment().contact_points());
                 const Request read{
