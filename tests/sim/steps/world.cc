@@ -295,7 +295,7 @@ CommandResult World::command(const Words& words, Nanos patience) {
     is_failing_over = words[0] == "failover" && !is_dry_run;
     CommandResult result;
     const auto run = [&] { result = deployment.run(words, patience); };
-    if (words[0] == "roles") {
+    if (words[0] == "roles" && words.at(1) == "copy" && !is_dry_run) {
         habits.copy_roles(*this, run);
     } else {
         run();
