@@ -13,6 +13,13 @@ bool has_unexplained_values(const SyncRecord& sync) {
     return sync.has_only_copy || sync.has_differences() || sync.is_primary_suspect();
 }
 
+/// The scope of a migration that this process has not followed yet. Its last verify may have ended a doubt.
+sync::ReplayScope new_scope(const Migration& migration, const routing::TenantColumns& tenant_column) {
+    sync::ReplayScope scope{migration.scope, tenant_column};
+    scope.unexplained_until = migration.verify.finished_at.value_or(migration.verify.started_at.value_or(0));
+    return scope;
+}
+
 /// Copies what a switch or a change of the proof can change.
 void follow_phase(const Migration& migration, sync::ReplayScope& scope) {
     scope.name = migration.name;
@@ -303,7 +310,7 @@ void ReplayScopes::update(const std::map<routing::ScopeId, Migration>& migration
         if (!routing::is_shadowed(migration.phase)) continue;
         while (known != scopes_.end() && known->first < id) known = scopes_.erase(known);
         if (known == scopes_.end() || known->first != id) {
-            known = scopes_.emplace_hint(known, id, sync::ReplayScope{migration.scope, tenant_column});
+            known = scopes_.emplace_hint(known, id, new_scope(migration, tenant_column));
         }
         follow_phase(migration, known++->second);
     }
@@ -314,7 +321,7 @@ void ReplayScopes::update(const std::map<routing::ScopeId, Migration>& migration
 void ReplayScopes::update(const Migration& migration, const routing::TenantColumns& tenant_column) {
     const std::lock_guard lock(mutex_);
     if (routing::is_shadowed(migration.phase)) {
-        const auto known = scopes_.try_emplace(migration.id, sync::ReplayScope{migration.scope, tenant_column}).first;
+        const auto known = scopes_.try_emplace(migration.id, new_scope(migration, tenant_column)).first;
         follow_phase(migration, known->second);
     } else {
         scopes_.erase(migration.id);

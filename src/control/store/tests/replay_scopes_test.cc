@@ -27,5 +27,22 @@ TEST(ReplayScopeChanges, EachOneIsNotified) {
     }
 }
 
+TEST(ReplayScopeChanges, AfterARestartTheResyncsOfTheLastVerifySaveWhatTheyRemove) {
+    Migration migration;
+    migration.id = routing::ScopeId(1);
+    migration.phase = routing::Phase::shadow_sync;
+    const auto after_restart = [&migration] {
+        ReplayScopes scopes;
+        scopes.update({{migration.id, migration}}, routing::Phase::source_only, std::nullopt, {});
+        return scopes.find(migration.id).value_or(sync::ReplayScope{}).unexplained_until;
+    };
+    EXPECT_EQ(after_restart(), 0);
+    migration.verify = {.state = VerifyState::clean, .started_at = 100, .finished_at = 200};
+    EXPECT_EQ(after_restart(), 200);
+    // The next verify has replaced that record.
+    migration.verify = {.state = VerifyState::running, .started_at = 300, .finished_at = std::nullopt};
+    EXPECT_EQ(after_restart(), 300);
+}
+
 }  // namespace
 }  // namespace penumbra::control
