@@ -211,12 +211,13 @@ TEST(LostWrites, APendingResyncWaitsForTheCheckOfTheNodes) {
     });
 }
 
-/// The verify cannot see the rows of spilled entries, so it takes every difference for theirs.
-TEST(LostWrites, TheResyncOfASpilledEntrySavesThem) {
-    Scenario::play({}, [](Scenario& scenario) {
+/// The source loses a write while more are pending than `capacities` allow. The verify then does not know their rows,
+/// so it takes every difference for theirs.
+void expect_lost_write_in_undo_log(const Capacities& capacities) {
+    Scenario::play({}, [&capacities](Scenario& scenario) {
         auto& world = scenario.world();
         ASSERT_TRUE(world.deployment.stop(world.deployment.proxies().front()));
-        set_capacities({.pending_window = 2});
+        set_capacities(capacities);
         world.deployment.start_all();
         std::this_thread::sleep_for(Seconds(3));
         Standby standby(scenario);
@@ -231,6 +232,14 @@ TEST(LostWrites, TheResyncOfASpilledEntrySavesThem) {
         succeed(world, {"undo", "restore", "acme", "--all"});
         EXPECT_THAT(standby.rows_on(Side::source), HasSubstr("4242"));
     });
+}
+
+TEST(LostWrites, TheResyncOfASpilledEntrySavesThem) {
+    expect_lost_write_in_undo_log({.pending_window = 2});
+}
+
+TEST(LostWrites, TheResyncOfARangeSavesThem) {
+    expect_lost_write_in_undo_log({.pending_entries = 2});
 }
 
 /// The source restarts before it has answered `timed_out`. It has applied that write unless it loses its last ones.

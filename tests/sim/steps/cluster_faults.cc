@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "base/capacities.h"
 #include "cql/types/scalars.h"
 #include "sim/os/network.h"
 #include "sim/os/simulation.h"
@@ -104,7 +105,8 @@ void restart_damaged(World& world, Side side, Nanos stopped_at) {
             // lacks. That resync must save what it replaces.
             const bool is_explained = world.features.has(Feature::skewed_clocks) && owner->pending > 0 &&
                                       partition->was_deleted_since(stopped_at - Seconds(1));
-            if (is_explained) continue;
+            // The same holds for a token range, which stands for any write while the journal is full.
+            if (is_explained || owner->pending >= capacities().pending_entries) continue;
             // A shadow that has lost a row together with its deletion only looks right. If it is in doubt, it may as
             // well have lost just the row. A repair adds the row, and `only_deletion_lost` requires its undo entry.
             auto& copy = world.only_copies[partition];
