@@ -36,6 +36,8 @@ struct ForwardMark {
 
 /// In ForwardMark::round: the follower has drawn this read for a comparison with the shadow.
 constexpr std::uint64_t kDrawnRead = std::uint64_t{1} << 63U;
+/// In ForwardMark::round: the follower has sent this write to the shadow, which may have applied it.
+constexpr std::uint64_t kWasShadowed = std::uint64_t{1} << 62U;
 
 /// Marks a fleet message whose reply waits until the receiver has carried it out.
 constexpr ForwardMark kCallMark{.term = 1};

@@ -180,6 +180,7 @@ void MirroredWrite::ask_leader() {
         shadow_.cancel_deadline();
         shadow_.give_up({Errc::timeout, "the shadow is slower than the primary, so the leader journals the write"});
     }
+    request_.flags.was_shadowed = shadow_.may_have_write() && !INJECT("proxy.hide_shadow_from_leader");
     // As on the leader, the client gets the primary's own refusal even if the shadow has the write.
     const bool may_be_applied =
         primary_.outcome() != LegOutcome::refused || (response_.kept().empty() && shadow_.may_have_write());

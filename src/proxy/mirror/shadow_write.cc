@@ -333,8 +333,15 @@ bool ShadowWrite::is_strict() const {
                                 [this](auto scope) { return shard_.router()->of_scope(scope).has_failed_over; });
 }
 
+/// A write that the primary refuses has to be removed from the shadow, also if only a follower has sent it there.
+LegOutcome ShadowWrite::outcome() const {
+    const auto own = leg_.outcome();
+    if (!request_.flags.was_shadowed || primary_.outcome() != LegOutcome::refused) return own;
+    return own == LegOutcome::unused || own == LegOutcome::refused ? LegOutcome::ok : own;
+}
+
 void ShadowWrite::describe(MergeState& state) const {
-    state.shadow = leg_.outcome();
+    state.shadow = outcome();
     state.adds_to_lists = state_.compares_lists;
     state.follows_primary = follows_primary();
     state.sends_result = state_.copies_row || direct_effect_;
@@ -346,6 +353,7 @@ void ShadowWrite::describe(MergeState& state) const {
 
 void ShadowWrite::describe(WriteOutcome& outcome) const {
     outcome.shadow = leg_.result();
+    outcome.shadow.outcome = this->outcome();
     outcome.shadow_refuses_text = leg_.is_text_refused();
     outcome.copies_row = state_.copies_row;
     outcome.overlaps_list_write = state_.overlaps_list_write;

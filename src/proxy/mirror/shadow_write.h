@@ -99,6 +99,7 @@ class ShadowWrite {
         std::optional<SteadyTime> grace_ended_at;
     };
 
+    LegOutcome outcome() const;
     /// Whether the shadow may get the write now: as the client's own user, or with an acceptance.
     bool is_authorized() const;
     bool deletes_copied_rows() const;

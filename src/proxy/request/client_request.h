@@ -67,6 +67,7 @@ struct ClientRequest {
         bool is_shared = false;       ///< a follower serves it under its Share
         bool needs_leader = false;    ///< a follower has to forward it, whatever its Share allows
         bool is_drawn = false;        ///< see kDrawnRead
+        bool was_shadowed = false;    ///< see kWasShadowed
         bool meets_repair = false;    ///< it has passed an expired hold of its partition
         bool is_backdated = false;    ///< see is_backdated(); set for a mirrored write
     };

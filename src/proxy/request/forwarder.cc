@@ -50,7 +50,8 @@ bool accept_forwarded(const ShardServices& shard, ClientRequest& request) {
     auto mark = take_mark(request.frame);
     if (mark) {
         request.flags.is_drawn = (mark->round & kDrawnRead) != 0;
-        mark->round &= ~kDrawnRead;
+        request.flags.was_shadowed = (mark->round & kWasShadowed) != 0;
+        mark->round &= ~(kDrawnRead | kWasShadowed);
     }
     request.view = cql::view_frame(request.frame, cql::Direction::request).value();
     const auto& part = shard.fleet();
@@ -96,6 +97,7 @@ void Forwarder::write_to(Bytes& out, std::int16_t stream) {
     auto mark = shard_.fleet()->standing->mark();
     // A leader that gives no share may not know the bit.
     if (request_.flags.is_drawn && shard_.share().holds(lease_clock())) mark.round |= kDrawnRead;
+    if (request_.flags.was_shadowed) mark.round |= kWasShadowed;
     add_mark(out, at, mark);
 }
 
