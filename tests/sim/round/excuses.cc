@@ -86,6 +86,8 @@ void Excuses::review() {
 bool Excuses::is_settled(const Partition& partition) {
     const auto side = world_.authority_of(partition);
     const auto* const owner = world_.owner_of(partition);
+    // A retry may restore a row whose deletion was only listed as at risk.
+    if (owner && owner->rejected + owner->pending > 0 && world_.ever_at_risk.contains(&partition)) return false;
     return side != world_.retired && world_.view.state_of(side) == "up" &&
            !world_.disturbances.has_fault(to_string(side)) && !world_.disturbances.has_fault("penumbra") &&
            world_.site(side).cluster().pending_writes() == 0 && (!owner || owner->is_served);

@@ -147,7 +147,7 @@ void lose_all_and_restore(World& world, Dice& dice) {
     for (const auto& migration : before.migrations) {
         const auto own = world.partitions_of(migration.name);
         const auto is_gone = [&](const Partition* one) { return world.rows_on(routing::Side::target, *one).empty(); };
-        if (migration.phase != routing::Phase::target_only || !std::ranges::all_of(own, is_gone)) continue;
+        if (migration.primary() != routing::Side::target || !std::ranges::all_of(own, is_gone)) continue;
         for (auto* partition : own) world.excuse(*partition, "restore_without_evidence");
     }
     world.history.note(deployment.is_in_etcd() ? "Penumbra's hosts and etcd are lost" : "Penumbra's host is lost");

@@ -131,6 +131,7 @@ class World {
     std::vector<StrayRow> strays;
     std::map<const Partition*, OnlyCopy> only_copies;  ///< see excuse_gap()
     std::set<const Partition*> may_differ;             ///< since a fault, until both clusters are right again
+    std::set<const Partition*> ever_at_risk;           ///< Penumbra has listed one of its writes
     std::set<const Partition*> ever_differed;          ///< so a repair or a new copy may have other timestamps
     std::set<const Partition*> ever_excused;
     Nanos scans_allowed_at{};
