@@ -198,6 +198,27 @@ def test_pending_writes_of_an_earlier_release_are_replayed(proxy: Single, keyspa
 
 
 @pytest.mark.slow
+def test_each_release_applies_the_pending_schema_change_of_the_other(proxy: Single, keyspace, connect, target) -> None:
+    tables = f"SELECT table_name FROM system_schema.tables WHERE keyspace_name = '{keyspace}'"
+    on_target = connect(target)
+    with far_link(f"{support.NET}.12:9042", target.contact_point, 0) as link:
+        proxy.program, proxy.flags = OLDER, ("--target", link.listen)
+        create(proxy.start(), "acme", uuid.uuid4(), keyspace)
+        bring_to(proxy, "acme", "shadow_sync")
+        for turn, following in enumerate(FOLLOWING):
+            table = f"added{turn}"
+            session = connect(proxy)
+            link.set(None)
+            session.execute(f"CREATE TABLE {keyspace}.{table} (tenant_id uuid PRIMARY KEY, n int)", timeout=60)
+            proxy.stop()
+            assert (table,) not in list(on_target.execute(tables))
+            link.set(0)
+            proxy.program = following
+            proxy.start()
+            eventually(lambda table=table: (table,) in list(on_target.execute(tables)), "the table on the target", 60)
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize("proxy", ["directory"], indirect=True)
 def test_the_backup_of_an_earlier_release_is_restored(proxy: Single, keyspace, connect, tmp_path: Path) -> None:
     tenants = {phase: uuid.uuid4() for phase in ("shadow_sync", "target_primary", "target_only")}
