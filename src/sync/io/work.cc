@@ -28,11 +28,18 @@ void Work::raise_floor(const RowKey& key, std::int64_t timestamp) const {
     floors.raise(key.token, std::max(timestamp, now + floors.lead(now)), now);
 }
 
+void Work::note_guess(const RowKey& key, std::int64_t timestamp) const {
+    const auto now = wall_micros();
+    if (timestamp > now - TimestampFloors::kMostSkew && !INJECT("sync.guess_without_stray"))
+        options.evidence.floors->add_stray(routing::other(pair.primary), key.token, timestamp, now);
+}
+
 void Work::pass_strays(const std::vector<KeyedWrite>& writes) const {
     const auto now = wall_micros();
     for (const auto& one : writes) {
-        if (one.write.ttl_at)  // A deletion has none.
-            options.evidence.floors->pass_stray(pair.primary, one.key.token, one.write.timestamp.value_or(0), now);
+        if (!one.write.ttl_at) continue;  // A deletion has none.
+        options.evidence.floors->pass_stray(pair.primary, one.key.token, one.write.timestamp.value_or(0), now);
+        if (one.write.timestamp == pair.unknown_timestamp) note_guess(one.key, pair.unknown_timestamp);
     }
 }
 

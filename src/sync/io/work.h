@@ -54,6 +54,9 @@ class Work {
     }
     /// Call it before a write whose timestamp the primary does not have for that cell, or hides. See TimestampFloors.
     void raise_floor(const RowKey& key, std::int64_t timestamp = 0) const;
+    /// Call it before the shadow gets a cell or row marker with a guessed timestamp. After a switch, a recent guess
+    /// would silently win over the write of a client whose clock is behind.
+    void note_guess(const RowKey& key, std::int64_t timestamp) const;
     /// Call it before the primary's cells are written to the shadow. See TimestampFloors::pass_stray().
     void pass_strays(const std::vector<KeyedWrite>& writes) const;
 

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <compare>
 
-#include "base/inject.h"
 #include "cql/types/elements.h"
 #include "sync/reconcile/fragment_reader.h"
 #include "sync/rows/element_lookup.h"
@@ -75,13 +74,7 @@ Result<ExpirySource> infer_expiries(const Work& work, const TableShape& shape, s
     const auto& evidence = work.options.evidence;
     const auto& table = shape.table();
     note_on_shadow(work, table, Observation::guessed_timestamps_on);
-    // After a switch, a recent guess would silently win over the write of a client whose clock is behind.
-    const auto now = work.wall_micros();
-    if (work.pair.unknown_timestamp > now - TimestampFloors::kMostSkew && !INJECT("sync.guess_without_stray")) {
-        for (const auto& row : rows)
-            evidence.floors->add_stray(routing::other(work.pair.primary), row.key->token, work.pair.unknown_timestamp,
-                                       now);
-    }
+    for (const auto& row : rows) work.note_guess(*row.key, work.pair.unknown_timestamp);
     if (const auto rule = evidence.ttl_rules->find(table.keyspace, table.name)) {
         if (rule->kind == TtlRule::Kind::none) return ExpirySource::none;
         for (const auto& row : rows) {

@@ -46,15 +46,15 @@ void postpone_all(std::vector<RowKey>& keys, RowMarkers::Ends& ends, std::string
     ends.obstacle = std::move(obstacle);
 }
 
-std::shared_ptr<std::vector<KeyedWrite>> plan_markers(const Work& work, const ShapePtr& shape,
-                                                      const std::vector<RowKey>& keys, std::int64_t at) {
+Task<Status> write_markers(Work& work, const ShapePtr& shape, const std::vector<RowKey>& keys, std::int64_t at) {
     const WriteTimes times{work.wall_seconds(), work.pair.unknown_timestamp, at};
     auto writes = std::make_shared<std::vector<KeyedWrite>>();
     for (const auto& key : keys) {
+        work.note_guess(key, at);
         for (auto& write : plan_writes(*shape, key, {}, Marker::by_insert, times).writes)
             writes->push_back({shape, key, std::move(write)});
     }
-    return writes;
+    return work.to.write_all(std::move(writes));
 }
 
 /// TimeWindowCompactionStrategy is made for rows that expire.
@@ -155,7 +155,7 @@ Task<Status> RowMarkers::begin(ShapePtr shape, std::vector<RowKey> keys) {
     // date.
     const auto highest = work_.pair.unknown_timestamp;
     if (work_.options.is_preloaded) {
-        AWAIT_OK(work_.to.write_all(plan_markers(work_, shape, keys, highest)));
+        AWAIT_OK(write_markers(work_, shape, keys, highest));
         co_return ok();
     }
     if (work_.options.evidence.observations->contains(
@@ -170,12 +170,12 @@ Task<Status> RowMarkers::begin(ShapePtr shape, std::vector<RowKey> keys) {
                 present.push_back(std::move(key));
             }
         }
-        AWAIT_OK(work_.to.write_all(plan_markers(work_, shape, present, highest)));
+        AWAIT_OK(write_markers(work_, shape, present, highest));
         keys = std::move(absent);
     }
     for (const auto at : marker_times(highest)) {
         if (keys.empty()) co_return ok();
-        AWAIT_OK(work_.to.write_all(plan_markers(work_, shape, keys, at)));
+        AWAIT_OK(write_markers(work_, shape, keys, at));
         AWAIT_VALUE(keys, missing(shape, std::move(keys)));
     }
     co_return ok();  // what is still missing was deleted since: the clients' deletion is on both clusters
