@@ -45,15 +45,17 @@ const Partition* partition_of(Tables& tables, const Change& change) {
     return nullptr;
 }
 
-/// Whether a cleanup has covered some rows of the partition's migration.
-bool has_cleaned_owner(const World& world, const Partition& partition) {
-    const auto* const owner = world.owner_of(partition);
+/// Whether a cleanup has covered some rows of the partition's migration in that view.
+bool has_cleaned_owner(const World& world, const View& view, const Partition& partition) {
+    const auto* const owner = owner_in(view, partition);
     return owner && std::ranges::any_of(world.application.cleaned,
-                                        [&](const Partition* cleaned) { return world.owner_of(*cleaned) == owner; });
+                                        [&](const Partition* cleaned) { return owner_in(view, *cleaned) == owner; });
 }
 
-/// Penumbra refuses old timestamps in all rows of a migration if a cleanup has covered some of them.
-bool is_refused_after_cleanup(const World& world, const Violation& violation, const Partition& partition) {
+/// Penumbra refuses old timestamps in all rows of a migration if a cleanup has covered some of them. The step may
+/// have deleted that migration since, so the view from `before` it counts too.
+bool is_refused_after_cleanup(const World& world, const View& before, const Violation& violation,
+                              const Partition& partition) {
     const auto& text = violation.text;
     const auto number_after = [&](std::string_view phrase) -> std::optional<std::int64_t> {
         const auto at = text.find(phrase);
@@ -61,7 +63,8 @@ bool is_refused_after_cleanup(const World& world, const Violation& violation, co
         return std::stoll(text.substr(at + phrase.size()));
     };
     const auto cleaned_at = number_after("a cleanup deleted rows of this migration on the target at timestamp ");
-    if (!cleaned_at || !has_cleaned_owner(world, partition)) return false;
+    if (!cleaned_at) return false;
+    if (!has_cleaned_owner(world, world.view, partition) && !has_cleaned_owner(world, before, partition)) return false;
     const auto dated = number_after("a skewed client dated it ");
     return text.find("USING TIMESTAMP") != std::string::npos || (dated && *dated <= *cleaned_at);
 }
@@ -178,7 +181,8 @@ std::string_view Checkers::excuse_of_error(const Suspicion& suspicion) {
     const auto is_lost = [&](const Partition* partition) { return lacks(world_.authority_of(*partition), partition); };
     if (partitions.size() > 1 && std::ranges::all_of(routing::kSides, lacks_a_table)) return "batch_without_cluster";
     if (world_.has_lost_disk && std::ranges::any_of(partitions, is_lost)) return "create_lost_with_disk";
-    if (is_refused_after_cleanup(world_, violation, *partitions.front())) return "old_write_after_cleanup";
+    if (is_refused_after_cleanup(world_, previous_view_, violation, *partitions.front()))
+        return "old_write_after_cleanup";
     if (world_.features.has(Feature::skewed_clocks) &&
         violation.text.find("the new primary has a later timestamp") != std::string::npos)
         return "skewed_write_refused";
@@ -301,8 +305,8 @@ void Checkers::check_times(const Partition& partition) {
         const int promotion =
             columns == Columns::collections && world_.features.has(Feature::automatic_failover) ? 1 : 0;
         // A copy dates a cleaned tenant's older cells after the cleanup, also in a table that was created since.
-        const bool is_raised =
-            times.second < std::min(timestamp, world_.cleaned_until) && has_cleaned_owner(world_, partition);
+        const bool is_raised = times.second < std::min(timestamp, world_.cleaned_until) &&
+                               has_cleaned_owner(world_, world_.view, partition);
         if (has_same_life && (has_own_timestamps || is_raised || std::abs(timestamp - times.second) <= promotion))
             continue;
         const auto text = fmt::format("row {} has TTL {} and timestamp {} on the source, but {} and {} on the target",

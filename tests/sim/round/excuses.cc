@@ -82,12 +82,16 @@ void Excuses::review() {
     }
 }
 
-/// Whether the cause of the excuse can no longer change the partition's authority.
+/// Whether the cause of the excuse can no longer change the partition.
 bool Excuses::is_settled(const Partition& partition) {
     const auto side = world_.authority_of(partition);
     const auto* const owner = world_.owner_of(partition);
     // A retry may restore a row whose deletion was only listed as at risk.
     if (owner && owner->rejected + owner->pending > 0 && world_.ever_at_risk.contains(&partition)) return false;
+    // A late write may still reach the shadow after a TRUNCATE.
+    if (owner && owner->is_shadowed() && world_.view.state_of(other(side)) == "up" &&
+        world_.site(other(side)).cluster().pending_writes() > 0)
+        return false;
     return side != world_.retired && world_.view.state_of(side) == "up" &&
            !world_.disturbances.has_fault(to_string(side)) && !world_.disturbances.has_fault("penumbra") &&
            world_.site(side).cluster().pending_writes() == 0 && (!owner || owner->is_served);

@@ -228,9 +228,13 @@ bool World::succeeds_directly(const Partition& partition, const Request& request
     return !nodes.empty() && Client(nodes, login).execute(twin).has_value();
 }
 
-const MigrationView* World::owner_of(const Partition& partition) const {
+const MigrationView* owner_in(const View& view, const Partition& partition) {
     const auto& table = partition.table();
     return view.owner_of(table.keyspace, table.name, table.has_tenants() ? partition.tenant() : "");
+}
+
+const MigrationView* World::owner_of(const Partition& partition) const {
+    return owner_in(view, partition);
 }
 
 Side World::authority_of(const Partition& partition) const {

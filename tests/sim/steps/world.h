@@ -38,6 +38,9 @@ struct OnlyCopy {
     bool empty() const { return rows.empty() && deleted_rows.empty() && !whole_on; }
 };
 
+/// Null if no migration of that view has the partition.
+const MigrationView* owner_in(const View& view, const Partition& partition);
+
 /// With Feature::cold_table. It is larger than a page of a scan, is never written, and has no model.
 inline const std::string kColdTable = "archive";
 /// The table of the clients that are never quiet. It has no model.
