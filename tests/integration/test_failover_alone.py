@@ -71,6 +71,37 @@ def test_a_schema_change_that_is_pending_for_the_survivor(start_site, lost) -> N
     assert site.get("/v1/at-risk")["at_risk"] == []
 
 
+@pytest.mark.slow
+@either_cluster
+def test_a_retry_applies_the_conditional_writes_that_the_survivor_rejected(start_site) -> None:
+    site = start_site()
+    session = site.connect()
+    ledger = site.tenant(session)
+    table, key = f"{site.keyspace}.items", f"tenant = '{ledger.tenant}' AND id = -1"
+    insert = f"INSERT INTO {table} (tenant, id, c, v) VALUES ('{ledger.tenant}', -1, %s, 7)"
+    select = f"SELECT c, v FROM {table} WHERE {key}"
+    survivor = site.connect(site.survivor)
+    with site.only_in_the_journal():
+        session.execute(insert, (0,))
+        assert session.execute(f"DELETE v FROM {table} WHERE {key} AND c = 0 IF EXISTS").was_applied
+        for row in (1, 2):
+            assert session.execute(f"{insert} IF NOT EXISTS", (row,)).was_applied
+        session.execute(f"DELETE FROM {table} WHERE {key} AND c = 1")
+        survivor.execute(f"ALTER TABLE {table} RENAME c TO other")
+    try:
+        site.fail_over("acme")
+        assert len(site.get("/v1/at-risk")["at_risk"]) == 5
+    finally:
+        survivor.execute(f"ALTER TABLE {table} RENAME other TO c")
+    site.restore(site.lost)
+    former = site.connect(site.lost)
+    eventually(lambda: rows(former, select) == [], "the resyncs delete what the new primary lacks", 60)
+
+    site.cli("rejected", "retry", "acme")
+    site.process.settled()
+    assert rows(site.connect(), select) == rows(former, select) == [(0, None), (2, 7)]
+
+
 @either_cluster
 @pytest.mark.slow
 def test_strict_mode_does_not_require_the_lost_cluster_after_a_failover(start_site, lost) -> None:

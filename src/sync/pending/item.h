@@ -72,6 +72,7 @@ struct Item {
     routing::ScopeId scope() const { return routing::ScopeId(entry.scope); }
     bool has(journal::Tags tags) const { return (entry.tags & tags) != 0; }
     bool is_statement() const { return kind == Kind::mutation || kind == Kind::unconfirmed || kind == Kind::batch; }
+    bool is_retried_mutation() const { return kind == Kind::mutation && entry.is_retried; }
     /// Whether either cluster may lack its write.
     bool is_for_both() const { return kind == Kind::unconfirmed || kind == Kind::batch; }
     /// Whether it resyncs a token range or a table.

@@ -28,8 +28,9 @@ std::size_t row_hash(const Rows& rows) {
 }  // namespace
 
 ItemIndex::Key ItemIndex::key_of(Group group, const Item& item, const Rows* rows) {
-    Key key{
-        .group = group, .scope = item.scope(), .position = {group == Group::effects ? item.sequence : 0, item.id()}};
+    Key key{.group = group, .scope = item.scope(), .position = {0, item.id()}};
+    if (group == Group::effects) key.position.sequence = item.sequence;
+    if (group == Group::retries) key.position.sequence = item.entry.appended_at;
     if (rows == nullptr) return key;
     key.table = table_hash(*rows);
     if (!rows->partition_key.empty()) key.token = cql::murmur3_token(rows->partition_key);
@@ -45,6 +46,7 @@ std::vector<ItemIndex::Key> ItemIndex::keys_of(const Item& item) {
         keys.push_back(key_of(group, item, &rows));
         if (item.has_unsent_effect()) keys.push_back(key_of(Group::effects, item, &rows));
         if (item.is_unacknowledged) keys.push_back(key_of(Group::unacknowledged, item, &rows));
+        if (item.is_retried_mutation()) keys.push_back(key_of(Group::retries, item, &rows));
     }
     return keys;
 }
@@ -112,8 +114,8 @@ const Item* ItemIndex::find(Group group, routing::ScopeId scope, const Rows& row
     return group == Group::statements ? search(0, cql::kMinToken, cql::kMinToken) : nullptr;
 }
 
-const Item* ItemIndex::next_statement(const Item& item, const Rows& rows, const Filter& accepts) const {
-    const auto own = key_of(Group::statements, item, &rows);
+const Item* ItemIndex::next_retry(const Item& item, const Rows& rows, const Filter& accepts) const {
+    const auto own = key_of(Group::retries, item, &rows);
     auto end = own;
     end.position = kEnd;
     for (auto at = keys_.upper_bound(own); at != keys_.end() && at->first < end; ++at) {

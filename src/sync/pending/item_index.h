@@ -22,6 +22,7 @@ class ItemIndex {
         resyncs,         ///< all other items
         effects,         ///< Item::has_unsent_effect(), in the order of their sequences
         unacknowledged,  ///< Item::is_unacknowledged
+        retries,         ///< Item::is_retried_mutation(), by the time of the write: a failover gives some a new id
     };
     /// A place in the order of a group.
     struct Position {
@@ -51,9 +52,9 @@ class ItemIndex {
     /// search begins at the youngest. Null if there is none.
     const Item* find(Group group, routing::ScopeId scope, const Rows& rows, const Filter& accepts = {},
                      Position before = kEnd) const;
-    /// The oldest statement that is younger than `item`, has the token of `rows`, and passes the filter. Null if there
-    /// is none.
-    const Item* next_statement(const Item& item, const Rows& rows, const Filter& accepts) const;
+    /// The oldest item of Group::retries that is younger than `item`, has the token of `rows`, and passes the filter.
+    /// Null if there is none.
+    const Item* next_retry(const Item& item, const Rows& rows, const Filter& accepts) const;
     /// Whether a statement of the scope passes the filter.
     bool has_statement(routing::ScopeId scope, const Filter& accepts) const;
     /// The items of Group::resyncs that have the same rows as `item`.

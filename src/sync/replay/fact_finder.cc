@@ -8,14 +8,6 @@
 
 namespace penumbra::sync {
 
-namespace {
-
-bool is_retried_mutation(const Item& item) {
-    return item.kind == Item::Kind::mutation && item.entry.is_retried;
-}
-
-}  // namespace
-
 bool was_overtaken(const ReplayContext& context, const Item& item, std::span<const Rows> rows,
                    std::int64_t written_at) {
     const auto was_emptied = [&](const Rows& one) {
@@ -104,14 +96,11 @@ void FactFinder::describe_statement(const Item& item, ItemFacts& facts) const {
     facts.late_window = context_.follow_ups.window();
     facts.is_recovered = written_at <= started_at_;
     facts.awaits_schema = awaits_schema(item);
-    if (facts.is_primary && is_retried_mutation(item)) {
+    if (facts.is_primary && item.is_retried_mutation()) {
         // A schema change may wait for this item, so this item waits for none that awaits a schema change.
-        const ItemIndex::Filter goes_first = [this](const Item& one) {
-            return is_retried_mutation(one) && !awaits_schema(one);
-        };
+        const ItemIndex::Filter goes_first = [this](const Item& one) { return !awaits_schema(one); };
         for (const auto& rows : item.rows) {
-            if (const auto* next = queue_.writes().next_statement(item, rows, goes_first))
-                facts.younger_retry = next->id();
+            if (const auto* next = queue_.writes().next_retry(item, rows, goes_first)) facts.younger_retry = next->id();
         }
     }
     // A write may take a request's time to arrive. A batch gets no such margin, since no resync can complete it.

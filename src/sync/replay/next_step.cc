@@ -83,9 +83,11 @@ bool needs_resync(const Item& item, const ItemProgress& progress, const ItemFact
         return false;
     if (item.kind == Item::Kind::batch || item.rows.empty()) return false;
     if (!item.is_statement() || progress.renews_marker) return true;
-    // Resyncs do not wait for a rejected write, so they may have left no tombstone over one that is retried.
-    return progress.delivery != Delivery::sent ||
-           (item.entry.is_retried && !facts.is_primary && !INJECT("sync.trust_retried"));
+    if (progress.delivery != Delivery::sent) return true;
+    // Resyncs do not wait for a rejected write. They may have left no tombstone over it on a shadow, or have deleted it
+    // from the former primary.
+    const bool has_one_cluster = facts.is_primary && facts.scope != ItemFacts::Scope::shadowed;
+    return item.entry.is_retried && !has_one_cluster && !INJECT("sync.trust_retried");
 }
 
 /// Both clusters have the item's write, and a failover does not need its entry.

@@ -17,6 +17,7 @@ namespace {
 /// Bounds what a promotion remembers to spare work.
 constexpr std::size_t kMaxRecent = 16'384;
 constexpr const char* kOvertakenDoubt = "not applied: it is older than a TRUNCATE or DROP, and could undo that";
+constexpr const char* kUnconfirmedDoubt = "the new primary did not confirm it: ";
 
 /// An acknowledged write may have no other copy, so only a TRUNCATE or DROP that has surely run withholds it.
 bool were_cleared(const ReplayContext& context, const std::vector<Rows>& rows, std::int64_t written_at) {
@@ -113,11 +114,12 @@ Task<StepOutcome> PromotionMode::promote_effect(const RunningStep* step, BytesVi
     if (!effect || !ttls) co_return outcome_of(effect ? ttls.error() : effect.error());
     if (is_repeat(item)) co_return StepOutcome{};
     if (item.has_list_or_counter_change) co_await note_attempt(item.sequence);
+    const EffectEntry entry{step, *effect.value(), ttls.value(), split_head(payload).head};
     // In this order, because a list or counter change may depend on the others.
     for (const bool is_idempotent : {true, false}) {
         for (const auto& write : effect.value()->writes) {
             if ((write.kind == EffectWrite::Kind::idempotent) != is_idempotent) continue;
-            const auto applied = co_await apply(step, &*effect.value(), &write, &ttls.value());
+            const auto applied = co_await apply(&entry, &write);
             if (!applied) co_return outcome_of(applied.error());
         }
     }
@@ -132,14 +134,13 @@ Task<void> PromotionMode::note_attempt(std::int64_t sequence) {
     attempted_from_ = std::min(attempted_from_, sequence);
 }
 
-Task<Status> PromotionMode::apply(const RunningStep* step, const Effect* effect, const EffectWrite* write,
-                                  const DefaultTtls* ttls) {
+Task<Status> PromotionMode::apply(const EffectEntry* entry, const EffectWrite* write) {
     using enum Coverage::Verdict;
+    const auto* const effect = &entry->effect;
     const bool is_idempotent = write->kind == EffectWrite::Kind::idempotent;
     auto verdict = is_idempotent ? missing : coverage_.of(*write, effect->sequence);
     if (verdict == missing && !is_idempotent && effect->state == Effect::State::in_doubt) verdict = in_doubt;
-    Statement whole{
-        .rows = {write->row}, .frame = write->frame, .acceptance = effect->acceptance, .default_ttls = *ttls};
+    auto whole = entry->statement(*write, write->frame);
     std::string doubt;
     bool is_applied = false;
     const bool is_overtaken = were_cleared(context_, whole.rows, effect->sequence);
@@ -152,11 +153,11 @@ Task<Status> PromotionMode::apply(const RunningStep* step, const Effect* effect,
     } else if (write->frame.empty()) {
         doubt = "not applied: the statement could not be parsed";
     } else if (verdict == missing) {
-        const auto sent = co_await send(step, &whole, effect->sequence, write->kind);
-        is_applied = sent.has_value();
-        doubt =
-            sent ? age_doubt(whole.rows, effect->sequence) : "the new primary did not confirm it: " + sent.error().what;
-        if (sent && effect->state == Effect::State::approximate)
+        const auto sent = co_await send_or_reject(entry, &whole, write->kind);
+        is_applied = sent && sent.value();
+        if (!sent) doubt = kUnconfirmedDoubt + sent.error().what;
+        if (is_applied) doubt = age_doubt(whole.rows, effect->sequence);
+        if (is_applied && effect->state == Effect::State::approximate)
             doubt = "applied, but its values or its order may differ from the original";
     } else if (verdict == in_doubt || (write->kind == EffectWrite::Kind::list && write->without_lists.empty())) {
         doubt = "not sent again: the new primary may have it already";
@@ -166,15 +167,34 @@ Task<Status> PromotionMode::apply(const RunningStep* step, const Effect* effect,
         changed_lists_.try_emplace(list_key(write->row, {}), effect->sequence);
     }
     if (!is_applied && !is_overtaken && !write->without_lists.empty()) {
-        const Statement rest{.frame = write->without_lists, .acceptance = effect->acceptance, .default_ttls = *ttls};
-        const auto sent = co_await send(step, &rest, effect->sequence, EffectWrite::Kind::idempotent);
-        if (!sent && doubt.empty()) doubt = "the new primary did not confirm it: " + sent.error().what;
+        const auto rest = entry->statement(*write, write->without_lists);
+        const auto sent = co_await send_or_reject(entry, &rest, EffectWrite::Kind::idempotent);
+        if (!sent && doubt.empty()) doubt = kUnconfirmedDoubt + sent.error().what;
     }
-    if (!is_wanted() || step->stop->requested()) co_return fail(Errc::cancelled, "stopped");
+    if (!is_wanted() || entry->step->stop->requested()) co_return fail(Errc::cancelled, "stopped");
     if (doubt.empty()) co_return ok();
     const auto listed = write->frame.empty() ? Owed(write->row) : Owed(std::move(whole));
     co_await list_at_risk(&listed, effect->sequence, std::move(doubt));
     co_return ok();
+}
+
+/// An idempotent write becomes a rejected write, as a plain one does. `rejected retry` would otherwise apply a plain
+/// write without the effect that followed it, and restore what that has deleted.
+Task<Result<bool>> PromotionMode::send_or_reject(const EffectEntry* entry, const Statement* statement,
+                                                 EffectWrite::Kind kind) {
+    const auto written_at = entry->effect.sequence;
+    const auto sent = co_await send(entry->step, statement, written_at, kind);
+    if (sent) co_return true;
+    if (kind != EffectWrite::Kind::idempotent || sent.error().code == Errc::cancelled || !statement->acceptance ||
+        INJECT("sync.only_list_refused_effect"))
+        co_return fail(sent.error());
+    auto payload = copy_of(entry->head);
+    encode_owed_statement(statement->acceptance, {}, {}, statement->rows, statement->frame, payload);
+    const auto kept = co_await append_entry(&context_.journal, context_.stream(), scope_.value(), payload, written_at);
+    // The at-risk list keeps the statement if the journal is full.
+    if (!kept) co_return fail(sent.error());
+    context_.journal.set_aside(kept.value(), to_string(sent.error()));
+    co_return false;
 }
 
 /// A list or counter change is repeated only if the cluster has surely not applied it.

@@ -41,10 +41,23 @@ class PromotionMode {
     Task<Promotion> finish();
 
   private:
+    /// The decoded entry of a step that has an effect.
+    struct EffectEntry {
+        const RunningStep* step;
+        const Effect& effect;
+        const DefaultTtls& ttls;
+        BytesView head;  ///< see Headed
+
+        Statement statement(const EffectWrite& write, const Bytes& frame) const {
+            return {.rows = {write.row}, .frame = frame, .acceptance = effect.acceptance, .default_ttls = ttls};
+        }
+    };
+
     Task<StepOutcome> promote_statement(const RunningStep* step, BytesView payload);
     Task<StepOutcome> promote_effect(const RunningStep* step, BytesView payload);
-    Task<Status> apply(const RunningStep* step, const Effect* effect, const EffectWrite* write,
-                       const DefaultTtls* ttls);
+    Task<Status> apply(const EffectEntry* entry, const EffectWrite* write);
+    /// False if the statement is a rejected write now. finish() lists those.
+    Task<Result<bool>> send_or_reject(const EffectEntry* entry, const Statement* statement, EffectWrite::Kind kind);
     Task<Status> send(const RunningStep* step, const Statement* statement, std::int64_t written_at,
                       EffectWrite::Kind kind);
     Task<void> note_attempt(std::int64_t sequence);

@@ -86,11 +86,9 @@ void Excuses::review() {
 bool Excuses::is_settled(const Partition& partition) {
     const auto side = world_.authority_of(partition);
     const auto* const owner = world_.owner_of(partition);
-    // A retry may restore a row whose deletion was only listed as at risk.
-    if (owner && owner->rejected + owner->pending > 0 && world_.ever_at_risk.contains(&partition)) return false;
     // A late write may still reach the shadow after a TRUNCATE.
-    if (owner && owner->is_shadowed() && world_.view.state_of(other(side)) == "up" &&
-        world_.site(other(side)).cluster().pending_writes() > 0)
+    if (world_.truncated_with_late_writes.contains(&partition) && owner && owner->is_shadowed() &&
+        world_.view.state_of(other(side)) == "up" && world_.site(other(side)).cluster().pending_writes() > 0)
         return false;
     return side != world_.retired && world_.view.state_of(side) == "up" &&
            !world_.disturbances.has_fault(to_string(side)) && !world_.disturbances.has_fault("penumbra") &&
@@ -107,6 +105,7 @@ void Excuses::review(Partition& partition) {
         (!is_proven || world_.is_right_on(other(side), partition))) {
         partition.is_excused = partition.needs_reset = false;
         world_.only_copies.erase(&partition);
+        world_.truncated_with_late_writes.erase(&partition);
         world_.history.note("it is right again", partition.name());
         world_.history.count("excuses ended");
         return;

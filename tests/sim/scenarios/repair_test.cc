@@ -72,6 +72,40 @@ TEST(Repair, ARetriedWriteRestoresNoDeletedRowUnderTheNextLeader) {
     });
 }
 
+TEST(Repair, ARetryAfterAFailoverAppliesConditionalWritesOnBothClusters) {
+    Scenario::play({}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        scenario.begin("acme", Phase::shadow_sync);
+        auto& partition = scenario.partition("acme");
+        const auto& table = partition.table();
+        auto& target = world.site(Side::target).cluster();
+        Dice dice(1);
+        const auto if_absent = [&](int row) { return Mutation{insertion(table, row, dice).text, " IF NOT EXISTS"}; };
+        const Mutation removal{"DELETE item FROM shop.orders WHERE tenant_id = ? AND id = 0", " IF EXISTS"};
+        for (const int row : {0, 1, 2}) acknowledge(world, partition, deletion(table, row));
+        scenario.set_links(Side::target, network::cut);
+        for (const auto& mutation :
+             {insertion(table, 0, dice), removal, if_absent(1), deletion(table, 1), if_absent(2)})
+            acknowledge(world, partition, mutation);
+        scenario.set_links(Side::source, network::cut);
+        target.refuse_writes(Seconds(600));
+        scenario.set_links(Side::target, network::open);
+        std::this_thread::sleep_for(Seconds(10));
+        succeed(world, {"failover", "acme", "--to", "target"});
+        EXPECT_EQ(scenario.migration("acme").rejected, 5);
+        EXPECT_EQ(scenario.migration("acme").at_risk_listed, 5);
+        target.heal();
+        scenario.set_links(Side::source, network::open);
+        await_replay(scenario);
+        ASSERT_FALSE(world.rows_on(Side::source, partition).contains(2)) << "the new primary's rows decide a resync";
+
+        succeed(world, {"rejected", "retry", "acme"});
+        await_replay(scenario);
+        EXPECT_EQ(scenario.migration("acme").rejected, 0);
+        for (const auto side : routing::kSides) EXPECT_TRUE(world.is_right_on(side, partition));
+    });
+}
+
 TEST(Repair, APendingWriteRestoresNoRowWhoseTombstoneAShortGraceHasRemoved) {
     Scenario::play({}, [](Scenario& scenario) {
         auto& world = scenario.world();

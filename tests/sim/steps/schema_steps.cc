@@ -88,7 +88,9 @@ void truncate(World& world, Dice& /*dice*/, AppTable& table) {
         world.only_copies.erase(&partition);
         if (world.application.with_future_cells.contains(&partition))
             world.application.with_truncated_future_cells.insert(&partition);
-        if (has_late_writes) world.excuse(partition, "write_after_truncate");
+        if (!has_late_writes) continue;
+        world.excuse(partition, "write_after_truncate");
+        world.truncated_with_late_writes.insert(&partition);
     }
 }
 

@@ -278,9 +278,8 @@ bool World::excuse_writes_at_risk() {
         const bool is_gap = key.find('=') == std::string::npos;
         for (auto* partition : partitions_of(cli::text(entry, "migration"))) {
             const bool has_table = table == partition->table().full_name() || table.find('.') == std::string::npos;
-            if (!has_table || !(is_gap || partition->has_key(key))) continue;
-            excuse_gap(*partition, is_gap ? "listed_gap" : "listed_at_risk");
-            ever_at_risk.insert(partition);
+            if (has_table && (is_gap || partition->has_key(key)))
+                excuse_gap(*partition, is_gap ? "listed_gap" : "listed_at_risk");
         }
     }
     return true;

@@ -134,9 +134,9 @@ class World {
     std::vector<StrayRow> strays;
     std::map<const Partition*, OnlyCopy> only_copies;  ///< see excuse_gap()
     std::set<const Partition*> may_differ;             ///< since a fault, until both clusters are right again
-    std::set<const Partition*> ever_at_risk;           ///< Penumbra has listed one of its writes
     std::set<const Partition*> ever_differed;          ///< so a repair or a new copy may have other timestamps
     std::set<const Partition*> ever_excused;
+    std::set<const Partition*> truncated_with_late_writes;  ///< until its excuse ends
     Nanos scans_allowed_at{};
     std::optional<Nanos> etcd_restarted_at;
     std::optional<Nanos> worker_lost_at;  ///< during a copy

@@ -82,17 +82,25 @@ TEST_F(ItemIndexTest, ItFindsTheYoungestStatementOfAPartition) {
     EXPECT_EQ(index.find(Group::statements, scope, row(3)), anywhere);
 }
 
-TEST_F(ItemIndexTest, ItFindsTheNextStatementOfAPartition) {
-    const auto* first = add(statement({row(1), row(2)}));
-    const auto* second = add(statement({row(1)}));
-    add(resync(row(2)));
-    add(statement({row(3)}));
-    const auto* third = add(statement({row(1)}));
+TEST_F(ItemIndexTest, ItFindsTheNextRetryOfAPartitionByTheTimeOfItsWrite) {
+    const auto retry = [this](const Bytes& payload, std::int64_t written_at) {
+        const auto id = loop.run<Result<journal::EntryId>>(
+            [&] { return append_entry(journal.get(), 1, kScope, payload, written_at); });
+        journal->set_aside(id.value(), "no");
+        journal->retry_set_aside(id.value());
+        return refresh().added.at(0).get();
+    };
+    const auto* third = retry(statement({row(1)}), 30);
+    const auto* first = retry(statement({row(1), row(2)}), 10);
+    const auto* second = retry(statement({row(1)}), 20);
+    retry(resync(row(2)), 40);
+    retry(statement({row(3)}), 50);
+    add(statement({row(1)}));
     const ItemIndex::Filter any = [](const Item&) { return true; };
-    EXPECT_EQ(index.next_statement(*first, row(1), any), second);
-    EXPECT_EQ(index.next_statement(*first, row(1), [&](const Item& item) { return &item != second; }), third);
-    EXPECT_EQ(index.next_statement(*third, row(1), any), nullptr);
-    EXPECT_EQ(index.next_statement(*first, row(2), any), nullptr);
+    EXPECT_EQ(index.next_retry(*first, row(1), any), second);
+    EXPECT_EQ(index.next_retry(*first, row(1), [&](const Item& item) { return &item != second; }), third);
+    EXPECT_EQ(index.next_retry(*third, row(1), any), nullptr);
+    EXPECT_EQ(index.next_retry(*first, row(2), any), nullptr);
 }
 
 TEST_F(ItemIndexTest, ARangeMeetsThePartitionsInIt) {

@@ -132,7 +132,12 @@ TEST_F(NextStepTest, AMutation) {
          {.is_primary = true, .is_overtaken = true, .is_recovered = true},
          rejects("TRUNCATE")},
         {"retried", retried, sent, {}, {Action::claim}},
-        {"retried on a primary", retried, sent, {.is_primary = true}, {Action::acknowledge}},
+        {"retried on a primary", retried, sent, {.is_primary = true}, {Action::reverse}},
+        {"retried on an only cluster",
+         retried,
+         sent,
+         {.scope = ItemFacts::Scope::unshadowed, .is_primary = true},
+         {Action::acknowledge}},
     });
 }
 

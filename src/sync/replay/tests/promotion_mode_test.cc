@@ -106,6 +106,21 @@ TEST_F(PromotionTest, OnlyAnAcceptedWriteIsAppliedAsPenumbrasUser) {
     EXPECT_THAT(keys_at_risk(), IsEmpty()) << "neither was acknowledged";
 }
 
+TEST_F(PromotionTest, ARefusedEffectIsARejectedWriteUnlessARepeatWouldDoubleIt) {
+    target.reply.clear();
+    cql::encode_error(target.reply, {}, {cql::ErrorCode::invalid, "no such column", {}});
+    append(entry(1, "delete", EffectWrite::Kind::idempotent));
+    append(entry(2, "increment"));
+    append(entry(3, "append", EffectWrite::Kind::list));
+    ASSERT_TRUE(promote());
+    reopen();
+    std::vector<Bytes> rejected;
+    for (const auto& one : journal->set_aside_entries(kScope, 10))
+        rejected.push_back(std::get<Statement>(decode_owed(journal->read(one.entry.id).value()).value()).frame);
+    EXPECT_THAT(rejected, ::testing::UnorderedElementsAre(frame("delete"), frame("rest of append")));
+    EXPECT_THAT(keys_at_risk(), ::testing::UnorderedElementsAre("k=1", "k=2", "k=3", "k=3"));
+}
+
 TEST_F(PromotionTest, AWriteFromBeforeATruncateIsListedAndNotApplied) {
     control.was_cleared = [](const Rows& rows) { return rows.partition_key != row(4).partition_key; };
     Bytes statement;
