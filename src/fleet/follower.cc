@@ -26,6 +26,9 @@ void Member::claim(bool one_is_gone, SteadyTime now) {
 
 void Member::take_over(SteadyTime now, const Relieve* offer) {
     if (declines_lead_ || is_full_) return read(now);
+    // A leader that lacks our answers renews by writes, so it needs two beats in which the store is up.
+    const bool has_watched = silence_read_at_ > renewed_at_ && now >= silence_read_at_ + 2 * kBeat;
+    if (!offer && !has_watched && record().leader != kNobody) return read(now);
     const bool saw_room = room_until_ && room_since_ <= heard_at_ && now < *room_until_ + kStoreGap;
     const bool has_heard =
         holds(Rule::announcement_is_heard, record().has(self_) && heard_ >= record().announced && saw_room);

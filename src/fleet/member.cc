@@ -33,6 +33,7 @@ void Member::receive(MemberId from, const Message& message, SteadyTime now) {
 void Member::answered(SteadyTime asked, const Stored& stored, Room room, SteadyTime now) {
     see_room(asked, room, now);
     learn(stored, now);
+    if (asked >= renewed_at_ + kBeat && silence_read_at_ <= renewed_at_) silence_read_at_ = now;
     if (room == Room::refused && pending_ && pending_->ask.asked == asked) {
         if (lead_) {
             lead_->edits.insert(lead_->edits.begin(), pending_->edits.begin(), pending_->edits.end());

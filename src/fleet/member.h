@@ -192,6 +192,8 @@ class Member {
     Stored stored_;          ///< the newest that we know
     SteadyTime removed_at_;  ///< record().removed has been as it is since then, or longer
     SteadyTime renewed_at_;  ///< when we last saw a renewal
+    /// When the store first showed that a renewal was missing. Void unless it is after renewed_at_.
+    SteadyTime silence_read_at_;
     bool declines_lead_ = false;
     std::optional<Pending> pending_;
     Epoch settled_{0};

@@ -147,6 +147,34 @@ TEST_F(Leader, AMemberThatEndsSoonTakesNoLead) {
     }
 }
 
+TEST_F(Leader, HasTimeToRenewAfterAnOutageOfTheStore) {
+    Member cut_off(kOther, 3, 8, now_);
+    cut_off.answered(now_, store_, Room::free, now_);
+    const auto tries_takeover = [&](bool is_store_up) {
+        cut_off.tick(now_ += kBeat);
+        bool has_tried = false;
+        for (const auto& action : cut_off.take()) {
+            const auto* ask = std::get_if<Ask>(&action);
+            has_tried |= ask != nullptr && ask->record != nullptr;
+            if (ask != nullptr && is_store_up) cut_off.answered(ask->asked, store_, Room::free, now_);
+        }
+        return has_tried;
+    };
+    for (int beat = 0; beat < 40; ++beat) ASSERT_FALSE(tries_takeover(false));
+    for (int beat = 0; beat < 2; ++beat) ASSERT_FALSE(tries_takeover(true));
+    EXPECT_TRUE(tries_takeover(true)) << "the leader has not renewed";
+}
+
+TEST_F(Leader, IsReplacedThroughASlowStore) {
+    Member other(kOther, 3, 8, now_);
+    other.answered(now_, store_, Room::free, now_);
+    const auto asked = now_ + kBeat;
+    while (now_ < asked + 2 * kStoreGap) other.tick(now_ += kBeat);
+    other.answered(asked, store_, Room::free, now_);
+    for (int beat = 0; beat < 2; ++beat) other.tick(now_ += kBeat);
+    EXPECT_NE(std::get<Ask>(other.take().back()).record, nullptr);
+}
+
 TEST_F(Leader, GetsNoAnswerFromARestartedMemberThatHasNotReadTheStore) {
     Member restarted(kOther, 3, 8, now_);
     const auto answers_beat = [&](Round round) {
