@@ -261,6 +261,7 @@ Task<Status> RowWriter::write_keyed(const KeyedWrite* one) {
         if (changed) co_return fail(std::move(done.error()).in("writing " + one->shape->cql_name()));
     }
     ++report_.refused;
+    if (one->is_refused != nullptr) *one->is_refused = true;
     Difference sample{one->shape->cql_name(), one->shape->key_text(one->key), "", DifferenceKind::refused, "", ""};
     (side_ == routing::Side::source ? sample.source : sample.target) = done.error().what;
     report_.add_sample(std::move(sample));

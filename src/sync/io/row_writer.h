@@ -13,6 +13,7 @@ struct KeyedWrite {
     ShapePtr shape;
     RowKey key;
     Write write;
+    bool* is_refused = nullptr;  ///< write_all() sets it if it counts a refusal and goes on
 };
 
 /// A Requester that also writes, for one purpose. It asks the WriteGuard before every attempt. A job waits while the

@@ -204,12 +204,13 @@ Task<Status> CellRepair::repair_gently(ShapePtr shape, Suspects suspects) {
     for (auto& suspect : *suspects) {
         const auto& key = suspect.key;
         auto own_times = times(*shape, key);
+        suspect.is_refused = false;
         const auto add = [&](Write write) {
             write.is_checked = true;
             // A deletion, or an element at a guessed time.
             if (!write.ttl_at || write.timestamp == own_times.unknown)
                 work_.raise_floor(key, write.timestamp.value_or(0));
-            writes->push_back({shape, key, std::move(write)});
+            writes->push_back({shape, key, std::move(write), &suspect.is_refused});
         };
         if (suspect.primary && own_times.key_only_expires == 0)
             own_times.key_only_expires = last_list_expiry(*suspect.primary);

@@ -174,6 +174,8 @@ void HeldRepair::leave_out_unforced(const TableShape& shape, std::vector<Suspect
     std::erase_if(suspects, [&](const Suspect& suspect) {
         const auto differences = rows_.differences_of(shape, suspect);
         if (differences.empty()) return false;
+        // The refusal explains the difference. Nothing on the shadow has to be overwritten, or saved as a deletion.
+        if (suspect.is_refused && !INJECT("sync.force_refused_repair")) return true;
         // What hides a value on the shadow may be a deletion that the primary has yet to get. A job has left such rows
         // out before.
         if (!work_.is_job()) {

@@ -26,6 +26,7 @@ struct Suspect {
     enum class End : std::uint8_t { unknown, awaited, did_not_come } end = End::unknown;
     std::map<std::size_t, std::int64_t> doubts = {};  ///< by list: ListChanger::doubt() when a hold was given up
     std::map<std::string, std::int64_t> saved = {};   ///< the statements that the undo log has, with their ids
+    bool is_refused = false;                          ///< the shadow refused a write of the last gentle repair
 };
 using Suspects = std::shared_ptr<std::vector<Suspect>>;
 

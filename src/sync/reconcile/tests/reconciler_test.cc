@@ -229,6 +229,23 @@ TEST_F(ReconcilerTest, WhatHasToWinGoesNoHigherThanItsRow) {
     EXPECT_EQ(shadow, 20);
 }
 
+TEST_F(ReconcilerTest, ARefusedRepairIsNotRepeatedAtALaterTimestamp) {
+    constexpr std::int64_t kWritten = 10;
+    const Seen w{1, 20};
+    std::vector<std::int64_t> timestamps;
+    from.answer = [&](const auto&) -> Result<cql::Rows> { return row_of({{"v", Seen{1, kWritten}}, {"w", w}}); };
+    to.answer = [&](const testing::FakeSession::Asked& asked) -> Result<cql::Rows> {
+        if (asked.text.starts_with("SELECT")) return row_of({{"v", kNone}, {"w", w}});
+        timestamps.push_back(asked.timestamp.value_or(0));
+        return fail(testing::server_says(cql::ErrorCode::invalid));
+    };
+    const auto report = examine(Fix::repair, shape({"w"}));
+    EXPECT_GT(report.refused, 0U);
+    EXPECT_EQ(report.repaired, 0U);
+    ASSERT_FALSE(timestamps.empty());
+    EXPECT_EQ(std::ranges::max(timestamps), kWritten);
+}
+
 TEST_F(ReconcilerTest, WhatHasToWinGoesNoHigherThanWhatIsOwed) {
     // A client's write that is held has the time at which its driver sent it: after the order, before now.
     options.list_times.otherwise(500);
