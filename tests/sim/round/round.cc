@@ -225,6 +225,9 @@ void Round::await_replay() {
         }
         // The resyncs of rows that a primary has lost wait for the operator's choice.
         for (const auto& one : std::vector(world_.view.migrations)) {
+            // They also wait for a running verify, whose pace the operator has chosen.
+            if (one.is_primary_suspect && one.has_job && elapsed() > began + Seconds(60))
+                world_.command({"job", "pace", one.name, "--rate", "1000"});
             const bool awaits_choice = one.is_primary_suspect && one.sync == "unknown" && !one.has_job;
             const bool awaits_table = one.next_command == "penumbra schema copy" && world_.view.rejected > 0 &&
                                       elapsed() > began + kLongestWaitForTable;
