@@ -158,14 +158,7 @@ void Checkers::check_processes() {
         for (const auto& statement : world_.site(side).cluster().unsupported())
             world_.history.violate({"not_simulated", statement});
     }
-    const auto since = std::exchange(supervised_at_, elapsed());
-    for (const auto& exit : world_.deployment.supervise()) {
-        world_.history.note(exit);
-        // Penumbra refuses to start with a rebuilt source unless a migration can do without it.
-        if (world_.disturbances.was_calm_since(since) && !world_.is_cluster_rebuilt)
-            world_.history.violate({"needless_exit", exit});
-        world_.disturbances.mark();
-    }
+    world_.supervise();
 }
 
 std::string_view Checkers::excuse_of_error(const Suspicion& suspicion) {

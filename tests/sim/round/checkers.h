@@ -44,7 +44,6 @@ class Checkers {
     Excuses excuses_;
     BackgroundChecker background_;
     View previous_view_;
-    Nanos supervised_at_{};  ///< an exit may have happened at any time since
     std::vector<Damage> damages_;
     std::map<const Partition*, Nanos> written_at_;  ///< of the last background write that changed it
 };

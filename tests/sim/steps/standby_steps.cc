@@ -18,6 +18,7 @@ void begin_standby(World& world, Dice& /*dice*/) {
 void lose_primary(World& world, Dice& dice) {
     world.disturbances.end_all();
     std::this_thread::sleep_for(dice.between(Seconds(10), Seconds(100)));
+    world.supervise();  // The last fault may have kept a proxy from starting.
     if (!world.refresh() || world.view.migrations.empty()) return;
     const auto side = world.view.migrations.front().primary();
     world.history.note(fmt::format("the {} is killed", to_string(side)));

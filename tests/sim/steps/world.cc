@@ -251,6 +251,16 @@ std::vector<Partition*> World::partitions_of(const std::string& migration) {
     return partitions;
 }
 
+void World::supervise() {
+    const auto since = std::exchange(supervised_at, elapsed());
+    for (const auto& exit : deployment.supervise()) {
+        history.note(exit);
+        // Penumbra refuses to start with a rebuilt source unless a migration can do without it.
+        if (disturbances.was_calm_since(since) && !is_cluster_rebuilt) history.violate({"needless_exit", exit});
+        disturbances.mark();
+    }
+}
+
 bool World::refresh() {
     auto fetched = View::fetch(deployment);
     is_view_fresh = fetched.has_value();

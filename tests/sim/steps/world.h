@@ -65,6 +65,8 @@ class World {
     routing::Side authority_of(const Partition& partition) const;
     std::vector<Partition*> partitions_of(const std::string& migration);
 
+    /// Starts the proxies that have exited by themselves. An exit without a fault is a violation.
+    void supervise();
     /// Asks Penumbra for its view. Returns false, and keeps the old one, if it does not answer.
     bool refresh();
     /// Runs a command of the operator, notes it and counts it.
@@ -116,6 +118,7 @@ class World {
     Nanos round_trip{};  ///< to the distant cluster
     View view;
     bool is_view_fresh = false;
+    Nanos supervised_at{};  ///< an exit may have happened at any time since
 
     // What steps leave for later steps and for the checkers.
     int migrations_created = 0;
