@@ -54,6 +54,8 @@ void Habits::learn(World& world, const std::string& user) {
             world.view.state_of(authority) != "up" || world.disturbances.has_fault(to_string(authority));
         habit.is_accepted = habit.is_allowed_on(world, authority) && !(is_away && locked_out_.contains(user));
         habit.away = is_away ? std::optional(authority) : std::nullopt;
+        habit.pending_answer.reset();
+        if (is_away && !one_sided_.contains(user)) habit.pending_answer = habit.is_allowed_on(world, other(authority));
         check(world, habit);
     }
 }
@@ -73,7 +75,7 @@ void Habits::check(World& world, const Habit& habit) {
     const bool has_fault = world.disturbances.has_fault(to_string(world.authority_of(*habit.partition)));
     if (!result && has_fault && has_code(result.error(), cql::ErrorCode::invalid)) return;
     world.history.count("rights judged");
-    if (result.has_value() == habit.is_accepted) return;
+    if (result.has_value() == habit.is_accepted || result.has_value() == habit.pending_answer) return;
     if (habit.away && result.has_value() == habit.is_allowed_on(world, *habit.away)) return;
     if (result && habit.user == kAcceptedUser && habit.is_allowed_on(world, world.authority_of(*habit.partition)))
         return;

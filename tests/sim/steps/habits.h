@@ -41,6 +41,8 @@ class Habits {
         bool is_accepted = false;
         /// The authority, if Penumbra could not reach it at learn(). It gets the pending role changes later.
         std::optional<routing::Side> away = std::nullopt;
+        /// The other cluster's answer then, if both get all of the user's changes. A failover shows it at once.
+        std::optional<bool> pending_answer = std::nullopt;
 
         Request request() const;
         bool is_allowed_on(World& world, routing::Side side) const;

@@ -68,7 +68,9 @@ void create_service(World& world, Dice& dice) {
     change_roles(world, place, "GRANT SELECT ON ALL KEYSPACES TO " + user);
     for (const auto kind : {Habits::Kind::read, Habits::Kind::write}) world.habits.add(user, partition, kind);
     world.habits.learn(world, user);
-    if (place == Place::source) await_notice();
+    if (place != Place::source) return;
+    world.habits.change_on_one_side(user);
+    await_notice();
 }
 
 void change_rights(World& world, Dice& dice) {
