@@ -49,7 +49,8 @@ std::vector<RowKey> KeyOnlyRows::add(routing::ScopeId scope, const TableShape& s
     if (guess && guess->timestamp > 0) rows.repaired_at = now;
     std::vector<RowKey> left_out;
     for (auto& key : keys) {
-        if (guess) take_inserted(shape, key);  // The INSERT may be from an earlier shadowing.
+        // An INSERT before this guess ends only the previous one, which may be on the other cluster.
+        if (guess && take_inserted(shape, key) && !INJECT("sync.keep_ended_guess")) size_ -= rows.keys.erase(key);
         if (size_ >= max_keys_ && !rows.keys.contains(key)) {
             count_exceeded(Capacity::key_only_rows);
             left_out.push_back(std::move(key));

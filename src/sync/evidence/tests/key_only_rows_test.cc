@@ -72,6 +72,17 @@ TEST_F(KeyOnlyRowsTest, AGuessLastsUntilItsRowIsInsertedAgain) {
     EXPECT_FALSE(rows.may_have_guesses(scope, name, source));
 }
 
+TEST_F(KeyOnlyRowsTest, ACopyReplacesOnlyAGuessWhoseRowWasInsertedAgain) {
+    using enum routing::Side;
+    rows.add(scope, *locks(), numbered(0, 1), 0, KeyOnlyRows::Guess{target});
+    rows.add(scope, *locks(), numbered(0, 1), 0, KeyOnlyRows::Guess{source});
+    EXPECT_FALSE(rows.may_have_guesses(scope, name, source));
+    rows.inserted().note(InsertedRows::hash_of("ks", "locks", RowKey().token, RowKey().clustering));
+    rows.add(scope, *locks(), numbered(0, 1), 0, KeyOnlyRows::Guess{source});
+    EXPECT_TRUE(rows.may_have_guesses(scope, name, source));
+    EXPECT_FALSE(rows.may_have_guesses(scope, name, target));
+}
+
 TEST_F(KeyOnlyRowsTest, ForgottenKeysMakeRoom) {
     rows.add(routing::ScopeId(2), *locks(), numbered(0, 3), 0);
     rows.forget_if([](routing::ScopeId, const auto&) { return true; });
