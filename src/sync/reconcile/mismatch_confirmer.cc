@@ -83,7 +83,10 @@ Task<Status> MismatchConfirmer::end_markers(ShapePtr shape, Suspects differing, 
                 const bool is_discarded =
                     work_.options.expiry == WorkOptions::Expiry::on_primary && side != work_.pair.primary &&
                     rows_.treatment_of(*shape, suspect) == Treatment::overwrite && !INJECT("sync.leave_discarded_row");
-                return !ends.is_truncated && !is_discarded && markers_.has_probably_expired(*shape, suspect.key, side);
+                const bool is_left =
+                    !ends.is_truncated && !is_discarded && markers_.has_probably_expired(*shape, suspect.key, side);
+                if (is_left && side == work_.pair.primary) ++work_.report.uncopied_guesses;
+                return is_left;
             }
             if (!is_in(ends.changed)) return is_in(ends.ended);
             moving->push_back(std::move(suspect));

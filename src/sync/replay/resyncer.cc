@@ -43,8 +43,9 @@ std::string describe_refusals(const Rows& rows, const Report& report) {
     return text;
 }
 
-/// Whether both clusters have a key-only row whose TTL a statement may have changed. No read shows that.
+/// Whether a statement may have changed the TTL of a key-only row that the resync did not write. No read shows that.
 bool may_renew_marker(const cql::Table& table, const Report& report, const Observations& observations) {
+    if (report.uncopied_guesses > 0 && !INJECT("sync.take_renewal_for_guess")) return true;
     const bool is_unchanged_key_only = report.rows > 0 && report.cells == 0 && report.statements == 0;
     return is_unchanged_key_only && (table.default_ttl > 0 || observations.contains({Observation::Kind::marker_ttl,
                                                                                      table.keyspace, table.name}));

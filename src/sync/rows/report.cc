@@ -48,6 +48,7 @@ void Report::add(Report other) {
     unknown_fate += other.unknown_fate;
     markers_ended += other.markers_ended;
     markers_left += other.markers_left;
+    uncopied_guesses += other.uncopied_guesses;
     future_cells += other.future_cells;
     ignored_until = std::max(ignored_until, other.ignored_until);
     retries += other.retries;

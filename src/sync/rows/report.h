@@ -83,12 +83,13 @@ struct Report {
         0;  ///< statements that a server does not take for what they hold: those rows lack something
     std::uint64_t unread =
         0;  ///< partitions, rows or portions that a cluster could not give: neither copied nor compared
-    std::uint64_t unknown_fate = 0;   ///< counter updates that may or may not have happened: verify again
-    std::uint64_t markers_ended = 0;  ///< rows of the target that were their key alone, and had ended on the source
-    std::uint64_t markers_left = 0;   ///< such rows that are younger than what the source knows
-    std::uint64_t future_cells = 0;   ///< of the primary: see note_future_cells()
-    std::int64_t ignored_until = 0;   ///< see DiffLimits
-    bool skips_shadow_table = false;  ///< a verify did not compare a table that only the shadow has
+    std::uint64_t unknown_fate = 0;      ///< counter updates that may or may not have happened: verify again
+    std::uint64_t markers_ended = 0;     ///< rows of the target that were their key alone, and had ended on the source
+    std::uint64_t markers_left = 0;      ///< such rows that are younger than what the source knows
+    std::uint64_t uncopied_guesses = 0;  ///< key-only rows of the primary alone that were left to RowWatch
+    std::uint64_t future_cells = 0;      ///< of the primary: see note_future_cells()
+    std::int64_t ignored_until = 0;      ///< see DiffLimits
+    bool skips_shadow_table = false;     ///< a verify did not compare a table that only the shadow has
     std::uint64_t retries = 0;
     std::uint64_t foreign_bytes = 0;                            ///< of rows that were read and belong to other tenants
     std::uint64_t filters_refused = 0;                          ///< see RowStream::Filter
