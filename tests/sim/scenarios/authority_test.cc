@@ -160,15 +160,32 @@ TEST(Authority, ACleanupKeepsTheRowsThatAFailoverLeftBehind) {
     });
 }
 
+/// Fails acme over to a target without shop.orders. The verify that follows cannot compare that table.
+void leave_table_behind(Scenario& scenario) {
+    auto& world = scenario.world();
+    scenario.begin("acme", Phase::shadow_sync);
+    fill(world, scenario.partition("acme"));
+    world.site(Side::target).execute("DROP TABLE shop.orders");
+    Scenario::await("the doubt", Seconds(20), [&] { return scenario.migration("acme").sync == "unknown"; });
+    succeed(world, {"failover", "acme", "--to", "target"});
+    Scenario::await("the verify", Seconds(60), [&] { return scenario.migration("acme").sync == "in_step"; });
+}
+
+TEST(Authority, ACleanupKeepsATableThatAFailoverLeftBehind) {
+    Scenario::play({}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        leave_table_behind(scenario);
+        succeed(world, {"complete", "acme", "--force", "--reason", "the table is not needed"});
+        succeed(world, {"schema", "copy"});
+        const auto refusal = world.command({"cleanup", "acme", "--confirm", "acme"});
+        EXPECT_THAT(refusal.output + refusal.errors, testing::HasSubstr("only copy"));
+    });
+}
+
 TEST(Authority, CompleteRefusesToLeaveATableThatAFailoverLeftBehind) {
     Scenario::play({}, [](Scenario& scenario) {
         auto& world = scenario.world();
-        scenario.begin("acme", Phase::shadow_sync);
-        fill(world, scenario.partition("acme"));
-        world.site(Side::target).execute("DROP TABLE shop.orders");
-        Scenario::await("the doubt", Seconds(20), [&] { return scenario.migration("acme").sync == "unknown"; });
-        succeed(world, {"failover", "acme", "--to", "target"});
-        Scenario::await("the verify", Seconds(60), [&] { return scenario.migration("acme").sync == "in_step"; });
+        leave_table_behind(scenario);
         const auto refusal = world.command({"complete", "acme"});
         EXPECT_THAT(refusal.output + refusal.errors, testing::HasSubstr("only the source has shop.orders"));
         succeed(world, {"failover", "acme", "--to", "source"});

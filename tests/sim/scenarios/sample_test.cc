@@ -279,6 +279,28 @@ TEST(Sample, ANodeThatJoinedWithoutRowsGetsThem) {
     });
 }
 
+TEST(Sample, ANodeThatJoinsWhileItsTableIsInDoubtGetsTheRows) {
+    Scenario::play({"replicas", "spare_nodes"}, [](Scenario& scenario) {
+        Stock stock(scenario, 200);
+        stock.prove();
+        // The paused job keeps Penumbra's own verify from narrowing the doubt.
+        succeed(scenario.world(), {"verify", "acme", "--rate", "1", "--detach"});
+        succeed(scenario.world(), {"job", "pause", "acme"});
+        stock.target().cluster().refuse_writes(Seconds(5));
+        Client client(scenario.deployment().contact_points());
+        ASSERT_TRUE(client.execute({"INSERT INTO shop.stock (tenant_id, bucket, id, n) VALUES ('acme', 0, 0, 2)"}));
+        std::this_thread::sleep_for(Seconds(5));
+        succeed(scenario.world(), {"rejected", "drop", "acme", "--all", "--confirm", "acme"});
+        stock.await_doubt();
+        stock.join_empty_node();
+        std::this_thread::sleep_for(Seconds(10));
+        EXPECT_LT(stock.rows_at_one(), 400U);
+        succeed(scenario.world(), {"job", "stop", "acme"});
+        succeed(scenario.world(), {"verify", "acme", "--repair", "--in-doubt"});
+        EXPECT_EQ(stock.rows_at_one(), 400U);
+    });
+}
+
 /// A node joins without rows, and clients give it the rows `rewritten` of each partition. It must get the others.
 void rewrite_rows_of_empty_node(std::size_t partitions, std::size_t rows, const std::vector<int>& rewritten) {
     Scenario::play({"replicas", "spare_nodes"}, [&](Scenario& scenario) {
