@@ -553,7 +553,8 @@ std::vector<Pool::DownNode> Pool::nodes_down() const {
 
 // ---- logins
 
-Task<Result<std::unique_ptr<LoginAttempt>>> Pool::begin_login(cql::ProtocolVersion version, Deadline by) {
+Task<Result<std::unique_ptr<LoginAttempt>>> Pool::begin_login(cql::ProtocolVersion version, Deadline by,
+                                                              Deadline first_by) {
     const auto hold = gate_.try_hold();
     if (!hold) co_return fail(Errc::shutting_down, fmt::format("the {} connection pool is closed", options_.cluster));
     if (local_nodes_.empty())
@@ -572,11 +573,13 @@ Task<Result<std::unique_ptr<LoginAttempt>>> Pool::begin_login(cql::ProtocolVersi
         }
     }
     ++next_;
+    if (order.size() == 1) first_by = by;
+    if (first_by.at < by.at) order.push_back(order.front());
     for (const auto& endpoint : order) {
         auto options = connection_options({version, {}, {}}, endpoint);
         if (options.route) options.route->is_balanced = true;  // any node can check a password
         const auto soon = by.or_sooner(Deadline::in(Shard::here().clock(), options_.connect_timeout));
-        auto greeted = co_await Connection::greet(endpoint, options, soon);
+        auto greeted = co_await Connection::greet(endpoint, options, soon.or_sooner(std::exchange(first_by, by)));
         if (greeted) co_return std::make_unique<LoginAttempt>(*this, std::move(greeted).value());
         last = std::move(greeted).error();
         if (stop_.requested() || by.passed(Shard::here().now())) break;

@@ -145,7 +145,9 @@ class Pool {
     std::uint64_t stalls() const { return stalls_; }
 
     /// A connection that waits for a client's user and password: nothing is known of the client until it ends well.
-    Task<Result<std::unique_ptr<LoginAttempt>>> begin_login(cql::ProtocolVersion version, Deadline by);
+    /// After `first_by` it tries the other nodes, and then the first one again.
+    Task<Result<std::unique_ptr<LoginAttempt>>> begin_login(cql::ProtocolVersion version, Deadline by,
+                                                            Deadline first_by = Deadline::never());
     /// All of it at once, for a login that is known (mapped credentials).
     Task<Result<LoginVerdict>> log_in(LoginPtr login, cql::ProtocolVersion version, Deadline by);
 

@@ -55,7 +55,10 @@ Task<Result<std::unique_ptr<cluster::LoginAttempt>>> begin_login(ShardServices* 
         const bool is_replaced = co_await shard->fleet_changed().wait_until(soon, has_stand_in);
         if (is_replaced) co_return begun;
     }
-    auto begun = co_await shard->pool(side).begin_login(version, by);
+    // A node that has just stalled is not known as such yet.
+    const auto patience = Deadline::in(clock, login_patience(shard->context().cluster(side)));
+    const auto first_by = INJECT("proxy.log_in_on_stalled_node") ? by : patience;
+    auto begun = co_await shard->pool(side).begin_login(version, by, first_by);
     co_return begun;
 }
 
