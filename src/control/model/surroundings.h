@@ -194,8 +194,12 @@ class OwedWrites {
 
 class JournalOwed final : public OwedWrites {
   public:
-    JournalOwed(journal::Journal& journal, sync::RangeOrders& ranges, sync::FollowUps& follow_ups)
-        : journal_(journal), ranges_(ranges), follow_ups_(follow_ups) {}
+    /// Whether a TRUNCATE or DROP may ever have emptied the table of these rows. Any thread.
+    using WasEmptied = std::function<bool(const sync::OwedResync&)>;
+
+    JournalOwed(journal::Journal& journal, sync::RangeOrders& ranges, sync::FollowUps& follow_ups,
+                WasEmptied was_emptied)
+        : journal_(journal), ranges_(ranges), follow_ups_(follow_ups), was_emptied_(std::move(was_emptied)) {}
     journal::Owed of(routing::Side side, routing::ScopeId scope) const override;
     journal::Owed total() const override;
     std::uint64_t bytes() const override;
@@ -233,11 +237,7 @@ class JournalOwed final : public OwedWrites {
     }
     const Notifier& unsent_changed() const override { return follow_ups_.rows().resynced_changed(); }
     sync::Drift drift_of(routing::Side side, routing::ScopeId scope, const sync::OwedResync& row,
-                         sync::ColumnSet columns) const override {
-        return ranges_.unwritten(sync::write_stream(side), scope) > 0
-                   ? sync::Drift::either_behind
-                   : follow_ups_.rows().drift_of(side, scope, row, columns);
-    }
+                         sync::ColumnSet columns) const override;
     sync::Extent rejected_rows(routing::Side shadow, routing::ScopeId scope) const override;
     std::uint64_t lost_ttls(routing::ScopeId scope) const override { return ranges_.ends().lost(scope); }
     void forget_lost_ttls(routing::ScopeId scope) override { ranges_.ends().forget_losses(scope); }
@@ -252,6 +252,7 @@ class JournalOwed final : public OwedWrites {
     journal::Journal& journal_;
     sync::RangeOrders& ranges_;
     sync::FollowUps& follow_ups_;
+    WasEmptied was_emptied_;
 };
 
 /// How long a cluster may still apply a write of the migration that timed out while it was not shadowed. Nothing if

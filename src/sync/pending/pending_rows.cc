@@ -107,13 +107,15 @@ void PendingRows::set_resynced(journal::EntryId statement, bool is_so) {
     }
 }
 
-Drift PendingRows::drift_of(routing::Side shadow, routing::ScopeId scope, const Rows& row, ColumnSet columns) {
+Drift PendingRows::drift_of(routing::Side shadow, routing::ScopeId scope, const Rows& row, ColumnSet columns,
+                            Drift of_table) {
     auto drift = Drift::none;
     const auto& clock = Shard::here().clock();
     const ItemIndex::Filter note = [&, now = clock.now(), wall = clock.wall_micros()](const Item& item) {
         const bool counts = item.due <= now || (!item.is_range() && !item.terms.is_unawaited);
         if (counts && (item.rows.empty() || names_row(item, row)) && is_pending(item)) {
             drift = std::max(drift, item.footprint.narrow(drift_of_item(item), columns, wall));
+            if (item.is_range() && !item.rows.front().range) drift = std::max(drift, of_table);
             if (timed_out_as_primary(item, shadow) && (item.footprint.written & columns) != 0)
                 drift = Drift::counter_ahead;
         }
@@ -122,7 +124,7 @@ Drift PendingRows::drift_of(routing::Side shadow, routing::ScopeId scope, const 
     for (const auto stream :
          {write_stream(shadow), follow_up_stream(shadow), follow_up_stream(routing::other(shadow))}) {
         const auto spilled = journal_.spilled(stream, scope.value());
-        if (spilled.tagged || spilled.untagged) return Drift::either_behind;
+        if (spilled.tagged || spilled.untagged) return of_table;
         const auto lock = refresh(stream);
         for (const auto group : {ItemIndex::Group::statements, ItemIndex::Group::resyncs})
             streams_[stream].index.find(group, scope, row, note);
