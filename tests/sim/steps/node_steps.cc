@@ -89,6 +89,7 @@ void drop_connections(World& world, Dice& /*dice*/, Side side) {
                                           : world.disturbances.mark(to_string(side));
     for (const auto node : world.site(side).members()) {
         world.site(side).cluster().drop_connections(node);
+        world.connections_dropped_at = elapsed();
         std::this_thread::sleep_for(Seconds(2));
     }
 }
