@@ -342,20 +342,39 @@ TEST(Repair, TheVerifyAfterACrashWaitsForLateWrites) {
     });
 }
 
+/// A failover leaves the row `kRows` of acme on the source alone. Then its partition gets a pending resync.
+void resync_only_copy(Scenario& scenario) {
+    auto& world = scenario.world();
+    scenario.begin("acme", Phase::shadow_sync);
+    auto& partition = scenario.partition("acme");
+    Dice dice(1);
+    world.write_directly(Side::source, partition, insertion(partition.table(), kRows, dice));
+    ASSERT_FALSE(world.command({"verify", "acme"}).succeeded());
+    fail_over(world, {"failover", "acme", "--to", "target"});
+    await_replay(scenario);
+    // The source refuses the deletion of other rows, so the whole partition is resynced.
+    world.site(Side::source).cluster().refuse_writes(Seconds(1));
+    acknowledge(world, partition, {"DELETE FROM shop.orders WHERE tenant_id = ? AND id < 0"});
+    world.site(Side::source).cluster().heal();
+}
+
+TEST(Repair, AResyncKeepsTheOnlyCopyOfARowWhileTheUndoLogIsFull) {
+    set_capacities({.undo_bytes = 1});
+    Scenario::play({}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        resync_only_copy(scenario);
+        Scenario::await("the rejection", Seconds(120), [&] { return scenario.migration("acme").rejected == 1; });
+        EXPECT_TRUE(world.rows_on(Side::source, scenario.partition("acme")).contains(kRows));
+        EXPECT_THAT(world.command({"rejected", "list", "acme"}).output, testing::HasSubstr("the undo log is full"));
+    });
+    set_capacities({});
+}
+
 TEST(Repair, AResyncSavesTheOnlyCopyOfARow) {
     Scenario::play({}, [](Scenario& scenario) {
         auto& world = scenario.world();
-        scenario.begin("acme", Phase::shadow_sync);
+        resync_only_copy(scenario);
         auto& partition = scenario.partition("acme");
-        Dice dice(1);
-        world.write_directly(Side::source, partition, insertion(partition.table(), kRows, dice));
-        ASSERT_FALSE(world.command({"verify", "acme"}).succeeded());
-        fail_over(world, {"failover", "acme", "--to", "target"});
-        await_replay(scenario);
-        // The source refuses the deletion of other rows, so the whole partition is resynced.
-        world.site(Side::source).cluster().refuse_writes(Seconds(1));
-        acknowledge(world, partition, {"DELETE FROM shop.orders WHERE tenant_id = ? AND id < 0"});
-        world.site(Side::source).cluster().heal();
         await_replay(scenario);
         ASSERT_FALSE(world.rows_on(Side::source, partition).contains(kRows));
         succeed(world, {"undo", "restore", "acme", "--all"});

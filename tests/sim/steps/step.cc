@@ -46,10 +46,11 @@ std::vector<Words> remedies_in(const CommandResult& result, const std::string& m
     return remedies;
 }
 
-/// A full undo log stops a repair, until the operator gives its values up.
+/// A full undo log stops a repair or rejects a resync, until the operator gives its values up.
 CommandResult run_freeing_undo(World& world, const Words& words) {
     auto result = world.command(words);
-    if (result.errors.find("the undo log is full") == std::string::npos) return result;
+    const auto& complaints = words[0] == "rejected" ? result.output : result.errors;
+    if (complaints.find("the undo log is full") == std::string::npos) return result;
     world.only_copies.clear();
     for (const auto& migration : world.view.migrations) world.command({"undo", "drop", migration.name, "--all"});
     return result;
