@@ -144,7 +144,7 @@ class World {
     std::optional<Nanos> etcd_restarted_at;
     std::optional<Nanos> worker_lost_at;  ///< during a copy
     std::optional<Nanos> connections_dropped_at;
-    std::int64_t cleaned_until = 0;       ///< the wall clock after the last `cleanup`, in microseconds
+    std::int64_t cleaned_until = 0;  ///< the wall clock after the last `cleanup`, in microseconds
     Habits habits;
     std::array<Words, 2> role_statements;  ///< by Side; a rebuilt cluster needs them again
     std::vector<std::function<void()>> remedies;
