@@ -136,6 +136,8 @@ void BackgroundChecker::update_explanations(bool has_seen_jobs) {
 void BackgroundChecker::note_takeover() {
     if (world_.view.term <= term_) return;
     term_ = world_.view.term;
+    // A new leader knows only the tables, so it dates their last writes to its takeover.
+    if (checked_at_ < cold_is_synced_at_) cold_is_synced_at_ = elapsed() + kRecent;
     if (world_.etcd_restarted_at && checked_at_ < *world_.etcd_restarted_at + kTakeover) world_.allow_scans();
     if (world_.worker_lost_at && checked_at_ < *world_.worker_lost_at + kLostLease) world_.allow_scans();
 }
