@@ -103,16 +103,28 @@ void Exchange::start() {
     dispatch();
 }
 
-bool Exchange::route(Phases& phases) {
-    request_.scopes.clear();
-    // An unknown table may have been created a moment ago, and may belong to a migration.
-    if (!flags_.has_refreshed_schema && request_.any_plan(&Plan::unknown_table) &&
-        (!request_.is_prepare() || shard_.may_borrow_schema())) [[unlikely]] {
+bool Exchange::admit_unknown_table() {
+    // The table may have been created a moment ago, and may belong to a migration.
+    if (!flags_.has_refreshed_schema && (!request_.is_prepare() || shard_.may_borrow_schema())) {
         flags_.has_refreshed_schema = flags_.waits_for_schema = true;
         request_.phase = shard_.router()->default_phase();
         pool_.start_after_refresh(*this);
         return false;
     }
+    if (request_.is_prepare() || !refuse_unknown_table(shard_, request_, flags_.is_schema_current)) return true;
+    finish();
+    return false;
+}
+
+void Exchange::on_schema_reload(bool has_succeeded) {
+    flags_.is_schema_current = has_succeeded;
+    start();
+}
+
+bool Exchange::route(Phases& phases) {
+    request_.scopes.clear();
+    if (request_.any_plan(&Plan::unknown_table) && !admit_unknown_table()) [[unlikely]]
+        return false;
     if (request_.is_prepare()) {
         phases.push_back(preparing_phase(*request_.pieces.front().plan, shard_));
     } else {

@@ -47,6 +47,8 @@ class Exchange final : MirroredWrite::Coordinator, ScopeGate::Waiter, Forwarder:
     void begin(ClientPtr client, SubrequestPtr part);
     /// Plans, routes and sends. It is called again after each wait.
     void start() override;
+    /// Starts again after the reload that an unknown table has caused.
+    void on_schema_reload(bool has_succeeded);
 
     void on_request_deadline() override;
     void on_shadow_deadline() override;
@@ -92,12 +94,14 @@ class Exchange final : MirroredWrite::Coordinator, ScopeGate::Waiter, Forwarder:
         bool waits_for_schema = false;
         bool waits_for_disk = false;  ///< its tables are not announced yet
         bool has_refreshed_schema = false;
-        bool asked_both = false;      ///< the other cluster was asked for a trace or a PREPARE
-        bool is_handed_over = false;  ///< the cluster of the shadow leg has it, and may be the primary by now
+        bool is_schema_current = false;  ///< that reload has succeeded
+        bool asked_both = false;         ///< the other cluster was asked for a trace or a PREPARE
+        bool is_handed_over = false;     ///< the cluster of the shadow leg has it, and may be the primary by now
     };
 
     // The steps that return a bool return false if the request does not go on now. It may have ended.
     bool check_decoded(const std::optional<DecodeFailure>& failure);
+    bool admit_unknown_table();
     bool route(Phases& phases);
     bool serve_here(const Phases& phases);
     bool screen();

@@ -170,7 +170,7 @@ Task<void> ExchangePool::refresh_and_start(ExchangePool* self) {
                                     {kv("error", refreshed.error().what)});
         }
         for (const auto& [exchange, serial] : std::exchange(self->in_refresh_, {})) {
-            if (exchange->request().serial == serial) exchange->start();
+            if (exchange->request().serial == serial) exchange->on_schema_reload(static_cast<bool>(refreshed));
         }
     }
     self->is_refreshing_ = false;

@@ -5,8 +5,10 @@
 #include <fmt/format.h>
 
 #include "base/assert.h"
+#include "base/inject.h"
 #include "cql/language/parser.h"
 #include "cql/language/rewrite.h"
+#include "proxy/client/backend_reply.h"
 #include "proxy/ddl/leader_change.h"
 #include "proxy/ddl/role_change.h"
 #include "proxy/ddl/schema_change.h"
@@ -43,6 +45,20 @@ Task<void> use_keyspace(ShardServices* shard, ClientPtr client, std::int16_t str
     client->set_keyspace(keyspace);
     client->respond(stream,
                     [&](Bytes& out, const cql::ResponseHead& head) { cql::encode_set_keyspace(out, head, keyspace); });
+}
+
+/// A PREPARE has no effect, and gives the cluster's own error for a missing table. Applications match that text.
+Task<void> explain_unknown_table(ShardServices* shard, ClientPtr client, std::int16_t stream, Bytes prepare,
+                                 std::string keyspace) {
+    const auto side = routing::primary_of(shard->router()->default_phase());
+    const auto by = Deadline::in(Shard::here().clock(), shard->options().request_timeout);
+    const auto reply = co_await ask_primary(client, side, std::move(keyspace), std::move(prepare), by);
+    if (refusal_code(reply)) {
+        reply_outcome(*client, stream, reply, side);
+        co_return;
+    }
+    const auto why = reply ? std::string("Penumbra has not loaded the schema of this table yet") : reply.error().what;
+    client->reply_error(stream, cql::ErrorCode::overloaded, why + "; the request was not executed. Try again");
 }
 
 /// `session_keyspace` completes the names of the statement.
@@ -122,6 +138,23 @@ bool hand_over(ShardServices& shard, const ClientRequest& request) {
     } else {
         run_statement(shard, request, *piece, cql::parse(piece->text), request.keyspace);
     }
+    return true;
+}
+
+bool refuse_unknown_table(ShardServices& shard, const ClientRequest& request, bool is_schema_current) {
+    const auto& router = *shard.router();
+    const auto is_default = [&](routing::Phase phase) { return phase == router.default_phase(); };
+    if (!routing::is_shadowed(router.default_phase()) && std::ranges::all_of(router.migration_phases(), is_default))
+        return false;
+    // Such a table is new and empty, or one of a server's virtual tables.
+    if ((is_schema_current && !request.is_write()) || INJECT("proxy.use_unknown_table")) return false;
+
+    const auto& piece = *std::ranges::find_if(request.pieces, [](const Piece& one) { return one.plan->unknown_table; });
+    Bytes prepare;
+    cql::encode_prepare(prepare, {.version = request.version}, piece.cql());
+    const auto& keyspace = piece.prepared ? piece.prepared->text->keyspace : request.keyspace;
+    auto work = explain_unknown_table(&shard, request.client, request.stream, std::move(prepare), keyspace);
+    shard.tasks().spawn(run_as_request(&shard, request.client, request.frame.size(), std::move(work)));
     return true;
 }
 
