@@ -125,6 +125,8 @@ struct WorkOptions {
     Treatment treatment = Treatment::repair;
     /// Whether the undo log gets every row and cell that a repair adds. It always gets those that a tombstone hid.
     bool saves_additions = false;
+    /// Whether a resync fails if the undo log cannot save what it removes. A job always fails then.
+    bool requires_undo = false;
     /// Whether a tombstone of the shadow may be the only copy of an acknowledged deletion.
     bool has_only_tombstones = false;
     /// Called when a difference is confirmed, before its repair. A verify calls it only when

@@ -32,8 +32,7 @@ class PendingRows {
     const Notifier& resynced_changed() const { return resynced_changed_; }
     /// How far one of these columns may differ because of the row's entries and follow-ups. A spilled entry counts for
     /// every row. It explains `of_table`, and so does a resync of the whole table.
-    Drift drift_of(routing::Side shadow, routing::ScopeId scope, const Rows& row, ColumnSet columns,
-                   Drift of_table = Drift::either_behind);
+    Drift drift_of(routing::Side shadow, routing::ScopeId scope, const Rows& row, ColumnSet columns, Drift of_table);
     /// Whether a follow-up will resync the row. `shadow` is the cluster that was the shadow when the write timed out.
     bool has_follow_up(routing::Side shadow, routing::ScopeId scope, const Rows& row);
     /// Whether such a logged batch with rows of both primaries is pending for the row.

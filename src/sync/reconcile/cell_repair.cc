@@ -122,10 +122,8 @@ Task<Status> CellRepair::save_for_undo(ShapePtr shape, Suspects suspects) {
     }
     if (entries.empty()) co_return ok();
     work_.report.saved_for_undo += entries.size();
-    // A resync stands for acknowledged writes, often because the disk is full. It depends on that disk only
-    // while the shadow may have values of its own, which is when it saves its additions too.
-    const bool has_own_values = work_.options.saves_additions && !INJECT("sync.resync_past_full_undo");
-    const auto need = work_.options.note || has_own_values ? UndoLog::Need::required : UndoLog::Need::optional;
+    const bool is_required = work_.options.note || work_.options.requires_undo;
+    const auto need = is_required ? UndoLog::Need::required : UndoLog::Need::optional;
     auto saved = co_await undo->save(work_.pair.scope_id, std::move(entries), need);
     if (!saved && need == UndoLog::Need::required) co_return fail(std::move(saved).error());
     if (!saved) warn_of_unsaved(saved.error());

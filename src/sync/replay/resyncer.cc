@@ -184,8 +184,10 @@ void Resyncer::choose_undo(const Target& target, WorkOptions& work) {
     const bool was_held_back = target.step.queued->progress.held_back_at.has_value();
     const bool was_suspected =
         item.entry.appended_at <= target.step.scope->unexplained_until && !INJECT("sync.forget_suspect_primary");
-    if (!rows.partition_key.empty() && !follows_failover && !is_unexplained && !was_held_back && !was_suspected)
-        work.evidence.undo = nullptr;
+    const bool may_remove_only_copy = is_unexplained || was_held_back || was_suspected;
+    if (!rows.partition_key.empty() && !follows_failover && !may_remove_only_copy) work.evidence.undo = nullptr;
+    // Any other resync must not depend on the disk: it often stands for writes that a full disk could not take.
+    work.requires_undo = may_remove_only_copy && !INJECT("sync.resync_past_full_undo");
     work.saves_additions = is_unexplained;
 
     const bool may_have_failed = any_has(tag::kCompares, tag::kReversed) || has_unacknowledged(item, rows);

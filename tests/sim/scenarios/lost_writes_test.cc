@@ -213,8 +213,8 @@ TEST(LostWrites, APendingResyncWaitsForTheCheckOfTheNodes) {
 
 /// The source loses a write while more are pending than `capacities` allow. The verify then does not know their rows,
 /// so it takes every difference for theirs.
-void expect_lost_write_in_undo_log(const Capacities& capacities) {
-    Scenario::play({}, [&capacities](Scenario& scenario) {
+void lose_write_behind_backlog(const Capacities& capacities, const std::function<void(Scenario&, Standby&)>& check) {
+    Scenario::play({}, [&](Scenario& scenario) {
         auto& world = scenario.world();
         ASSERT_TRUE(world.deployment.stop(world.deployment.proxies().front()));
         set_capacities(capacities);
@@ -228,9 +228,22 @@ void expect_lost_write_in_undo_log(const Capacities& capacities) {
         standby.kill(Side::source, Seconds(10));
         scenario.set_links(Side::target, network::open);
         world.site(Side::source).start();
+        check(scenario, standby);
+    });
+}
+
+void expect_lost_write_in_undo_log(const Capacities& capacities) {
+    lose_write_behind_backlog(capacities, [](Scenario& scenario, Standby& standby) {
         standby.expect_on_both(standby.rows_on(Side::source));
-        succeed(world, {"undo", "restore", "acme", "--all"});
+        succeed(scenario.world(), {"undo", "restore", "acme", "--all"});
         EXPECT_THAT(standby.rows_on(Side::source), HasSubstr("4242"));
+    });
+}
+
+TEST(LostWrites, NoResyncRemovesThemWhileTheUndoLogIsFull) {
+    lose_write_behind_backlog({.pending_window = 2, .undo_bytes = 1}, [](Scenario& scenario, Standby& standby) {
+        Scenario::await("the rejection", Seconds(120), [&] { return scenario.migration("acme").rejected > 0; });
+        EXPECT_THAT(standby.rows_on(Side::target), HasSubstr("4242"));
     });
 }
 

@@ -91,7 +91,9 @@ TEST_F(FollowUpsTest, AScopeIsUncertainUntilItsLastFollowUpHasEnded) {
 
 TEST_F(FollowUpsTest, OnlyATimeoutOnTheFormerPrimaryExplainsItsHigherCounter) {
     const auto drift_on = [this](routing::Side shadow) {
-        return ask([this, shadow] { return follow_ups->rows().drift_of(shadow, scope, row, kAllColumns); });
+        return ask([this, shadow] {
+            return follow_ups->rows().drift_of(shadow, scope, row, kAllColumns, Drift::either_behind);
+        });
     };
     ASSERT_TRUE(add([](FollowUpTerms& terms) { terms.is_confirmed = true; }));
     EXPECT_EQ(drift_on(routing::other(kShadow)), Drift::form);
