@@ -198,8 +198,12 @@ void Checkers::check_answers() {
 /// Whether its phase has not changed since the previous view.
 bool Checkers::kept_authority(const Partition& partition) const {
     const auto* const owner = world_.owner_of(partition);
-    const auto* const before = owner ? previous_view_.find(owner->name) : nullptr;
-    return !owner || (before && before->epoch == owner->epoch);
+    if (!owner) {
+        const auto* const deleted = owner_in(previous_view_, partition);
+        return !deleted || deleted->primary() == Side::source;
+    }
+    const auto* const before = previous_view_.find(owner->name);
+    return before && before->epoch == owner->epoch;
 }
 
 void Checkers::check_authorities() {
