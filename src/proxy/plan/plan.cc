@@ -36,14 +36,18 @@ Mirroring mirroring_of(const Statement& statement, const cql::Table* table) {
     if (table == nullptr) return worst;
     if (table->is_counter) at_least(Mirroring::once);
     for (const auto& assignment : statement.assignments) {
-        if (!is_unfrozen_list(table->column(assignment.column))) continue;
+        const auto* column = table->column(assignment.column);
+        // A column that was added a moment ago may be a list, which must not be written twice.
+        if (column == nullptr) at_least(Mirroring::resync);
+        if (!is_unfrozen_list(column)) continue;
         const bool by_state = assignment.kind != cql::AssignmentKind::set &&
                               assignment.kind != cql::AssignmentKind::add &&
                               assignment.kind != cql::AssignmentKind::prepend;
         at_least(by_state ? Mirroring::resync : Mirroring::once);
     }
     for (const auto& deletion : statement.deletions) {
-        if (deletion.kind == cql::Deletion::Kind::element && is_unfrozen_list(table->column(deletion.column)))
+        const auto* column = table->column(deletion.column);
+        if (deletion.kind == cql::Deletion::Kind::element && (column == nullptr || is_unfrozen_list(column)))
             at_least(Mirroring::resync);
     }
     if (statement.json &&

@@ -87,6 +87,8 @@ TEST_F(PlanTest, HowAWriteGetsToTheShadow) {
         {"UPDATE app.rows SET tags = tags - ['a']" + where, Mirroring::resync},
         {"UPDATE app.rows SET tags[0] = 'a'" + where, Mirroring::resync},
         {"DELETE tags[0] FROM app.rows" + where, Mirroring::resync},
+        {"UPDATE app.rows SET just_added = just_added + ['a']" + where, Mirroring::resync},
+        {"DELETE just_added[0] FROM app.rows" + where, Mirroring::resync},
         {"UPDATE app.hits SET n = n + 1 WHERE tenant = 'acme'", Mirroring::once},
         {"INSERT INTO app.rows (tenant, id, v) VALUES ('acme', 1, 'x') IF NOT EXISTS", Mirroring::resync},
         {"UPDATE app.rows SET v = 'x'" + where + " IF v = 'y'", Mirroring::resync},
