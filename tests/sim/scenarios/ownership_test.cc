@@ -1,7 +1,6 @@
 // Penumbra touches only what it brought, and a change of a table costs that table.
 
 #include <chrono>
-#include <list>
 #include <memory>
 #include <set>
 #include <thread>
@@ -296,30 +295,6 @@ TEST(EmptyState, ATargetThatWasDownIsLookedAtWhenItReturns) {
         scenario.set_links(Side::target, network::open);
         Scenario::await("the keyspace closes", Seconds(60),
                         [&] { return answer_to(world, ledger_of("acme")).starts_with("error"); });
-    });
-}
-
-TEST(Ownership, NoWriteBypassesTheMigrationOfATableThatIsBeingCreated) {
-    Scenario::play({}, [](Scenario& scenario) {
-        auto& world = scenario.world();
-        scenario.begin("acme", Phase::target_primary);
-        world.set_distance(Side::source, Millis(20));
-        EXPECT_EQ(answer_to(world, ledger_entry("acme", 0)), "error: invalid (0x2200): table ledger does not exist");
-
-        // Some write is always between its reload of the schema and its arrival on the source.
-        std::set<int> acknowledged;
-        std::list<std::thread> writers;
-        for (int id = 1; id <= 200; ++id, std::this_thread::sleep_for(Millis(5))) {
-            writers.emplace_back([&, id] {
-                if (Client(world.deployment.contact_points()).execute({ledger_entry("acme", id)}))
-                    acknowledged.insert(id);
-            });
-            if (id == 60) writers.emplace_back([&] { answer_to(world, kLedger); });
-        }
-        for (auto& writer : writers) writer.join();
-        ASSERT_FALSE(acknowledged.empty());
-        const auto rows = answer_to(world, ledger_of("acme"));
-        for (const auto id : acknowledged) EXPECT_THAT(rows, HasSubstr(fmt::format("({})", id)));
     });
 }
 

@@ -1,0 +1,194 @@
+// An application keeps writing while its schema changes. The writes are so dense that one meets each moment of the
+// change.
+
+#include <list>
+#include <map>
+#include <thread>
+
+#include <fmt/format.h>
+#include <gmock/gmock.h>
+
+#include "sim/os/simulation.h"
+#include "sim/scenarios/scenario.h"
+
+namespace penumbra::sim::rounds {
+namespace {
+
+using routing::Phase;
+using routing::Side;
+
+struct Change {
+    std::string before;  ///< the columns of shop.busy, or empty if it does not exist
+    std::vector<std::string> statements;
+    std::string assignment;  ///< of each write, to its own row
+    std::string value;       ///< of the column v after one write
+    bool removes_rows = false;
+};
+
+std::string create_busy(std::string_view columns) {
+    return fmt::format("CREATE TABLE shop.busy (tenant_id text, id int, {}, PRIMARY KEY (tenant_id, id))", columns);
+}
+
+class BusyChange {
+  public:
+    BusyChange(Scenario& scenario, const Change& change)
+        : scenario_(scenario), world_(scenario.world()), change_(change) {}
+
+    void prepare(Phase phase, Side distant) {
+        if (!change_.before.empty()) send(0, {create_busy(change_.before)}).value();
+        scenario_.begin("acme", phase);
+        if (phase == Phase::shadow_sync) succeed(world_, {"verify", "acme"});
+        world_.set_distance(distant, Millis(20));
+        std::this_thread::sleep_for(Seconds(3));
+    }
+
+    void write_across_change() {
+        std::list<std::thread> threads;
+        for (int id = 1; id < kChangeAt || !ended_ || elapsed() < *ended_ + Millis(200); ++id) {
+            threads.emplace_back([this, id] { write(id); });
+            if (id == kChangeAt) threads.emplace_back([this] { run_statements(); });
+            std::this_thread::sleep_for(Millis(5));
+        }
+        for (auto& thread : threads) thread.join();
+    }
+
+    void expect_acknowledged_rows() {
+        const auto rows = send(0, {kSelect}).value().print();
+        int expected = 0;
+        for (const auto& [id, write] : acknowledged_) {
+            if (!change_.removes_rows || write.sent > *ended_) {
+                ++expected;
+                EXPECT_THAT(rows, testing::HasSubstr(fmt::format("({}, {})", id, change_.value)));
+            } else if (write.answered < began_) {
+                EXPECT_THAT(rows, testing::Not(testing::HasSubstr(fmt::format("({}, {})", id, change_.value))));
+            }
+        }
+        EXPECT_GT(expected, 0);
+    }
+
+    void expect_equal_clusters() {
+        std::this_thread::sleep_for(4 * kLateWrites);
+        const auto migration = scenario_.migration("acme");
+        EXPECT_EQ(migration.sync, "in_step");
+        EXPECT_EQ(migration.rejected, 0);
+        const auto rows_on = [this](Side side) { return world_.site(side).cluster().read(kSelect).value().print(); };
+        EXPECT_EQ(rows_on(Side::source), rows_on(Side::target));
+    }
+
+  private:
+    static constexpr auto kSelect = "SELECT id, v FROM shop.busy WHERE tenant_id = 'acme'";
+    static constexpr int kChangeAt = 40;
+
+    struct Write {
+        Nanos sent;
+        Nanos answered;
+    };
+
+    Result<ResultSet> send(int number, const Request& request) {
+        const auto proxies = world_.deployment.contact_points();
+        return Client({proxies[static_cast<std::size_t>(number) % proxies.size()]}).execute(request);
+    }
+
+    void write(int id) {
+        const auto text =
+            fmt::format("UPDATE shop.busy SET {} WHERE tenant_id = 'acme' AND id = ?", change_.assignment);
+        const Request request{text, {std::to_string(id)}, true};
+        const auto sent = elapsed();
+        if (send(id, id % 2 == 0 ? request : Request{request.inlined()})) acknowledged_[id] = {sent, elapsed()};
+    }
+
+    void run_statements() {
+        began_ = elapsed();
+        for (const auto& text : change_.statements) {
+            const auto result = send(0, {text});
+            EXPECT_TRUE(result) << text << ": " << result.error().what;
+        }
+        ended_ = elapsed();
+    }
+
+    Scenario& scenario_;
+    World& world_;
+    const Change& change_;
+    std::map<int, Write> acknowledged_;
+    Nanos began_{};
+    std::optional<Nanos> ended_;
+};
+
+void play_everywhere(const Change& change) {
+    for (const auto phase : {Phase::shadow_sync, Phase::target_primary}) {
+        for (const auto distant : routing::kSides) {
+            for (const bool is_fleet : {false, true}) {
+                SCOPED_TRACE(
+                    fmt::format("{}, the {} is distant, fleet: {}", to_string(phase), to_string(distant), is_fleet));
+                Scenario::play(is_fleet ? Words{"fleet"} : Words{}, [&](Scenario& scenario) {
+                    BusyChange busy(scenario, change);
+                    busy.prepare(phase, distant);
+                    busy.write_across_change();
+                    busy.expect_acknowledged_rows();
+                    busy.expect_equal_clusters();
+                });
+            }
+        }
+    }
+}
+
+TEST(BusyDdl, AMissingTableHasTheServersError) {
+    Scenario::play({}, [](Scenario& scenario) {
+        scenario.begin("acme", Phase::target_primary);
+        Client client(scenario.deployment().contact_points());
+        const auto result = client.execute({"UPDATE shop.busy SET v = 7 WHERE tenant_id = 'acme' AND id = 1"});
+        EXPECT_EQ(result.error().what, "invalid (0x2200): table busy does not exist");
+    });
+}
+
+TEST(BusyDdl, ATableIsCreated) {
+    play_everywhere({"", {create_busy("v int")}, "v = 7", "7"});
+}
+
+TEST(BusyDdl, ACounterTableIsCreated) {
+    play_everywhere({"", {create_busy("v counter")}, "v = v + 7", "7"});
+}
+
+TEST(BusyDdl, AColumnIsAdded) {
+    play_everywhere({"n int", {"ALTER TABLE shop.busy ADD v int"}, "v = 7", "7"});
+}
+
+TEST(BusyDdl, AListIsAdded) {
+    play_everywhere({"n int", {"ALTER TABLE shop.busy ADD v list<int>"}, "v = v + [7]", "[7]"});
+}
+
+TEST(BusyDdl, ACounterIsAdded) {
+    play_everywhere({"n counter", {"ALTER TABLE shop.busy ADD v counter"}, "v = v + 7", "7"});
+}
+
+TEST(BusyDdl, AColumnIsReplaced) {
+    const std::vector<std::string> statements{"ALTER TABLE shop.busy DROP v", "ALTER TABLE shop.busy ADD v int"};
+    play_everywhere({"v int, n int", statements, "v = 7", "7", true});
+}
+
+TEST(BusyDdl, ATableIsReplaced) {
+    play_everywhere({"v int", {"DROP TABLE shop.busy", create_busy("v int")}, "v = 7", "7", true});
+}
+
+TEST(BusyDdl, ACounterTableIsReplaced) {
+    play_everywhere({"v counter", {"DROP TABLE shop.busy", create_busy("v counter")}, "v = v + 7", "7", true});
+}
+
+TEST(BusyDdl, ACounterTableReplacesAPlainOne) {
+    play_everywhere({"v int", {"DROP TABLE shop.busy", create_busy("v counter")}, "v = v + 7", "7", true});
+}
+
+TEST(BusyDdl, ATableIsTruncated) {
+    play_everywhere({"v int", {"TRUNCATE shop.busy"}, "v = 7", "7", true});
+}
+
+TEST(BusyDdl, AListTableIsTruncated) {
+    play_everywhere({"v list<int>", {"TRUNCATE shop.busy"}, "v = v + [7]", "[7]", true});
+}
+
+TEST(BusyDdl, ACounterTableIsTruncated) {
+    play_everywhere({"v counter", {"TRUNCATE shop.busy"}, "v = v + 7", "7", true});
+}
+
+}  // namespace
+}  // namespace penumbra::sim::rounds
