@@ -28,7 +28,11 @@ Task<void> TableCloser::load() {
     // A leader announces the default scope while it has a change to apply. Without that the list may be stale, because
     // a leader of an older release does not keep it.
     if (!surroundings_.others->awaits_journal(routing::kDefaultScope) || INJECT("control.forget_stored_ddl")) {
-        for (const auto& change : std::exchange(record.pending_ddl, {})) record.inherited_ddl.erase(change.at);
+        std::erase_if(record.pending_ddl, [&record](const schema::OwedSchemaChange& change) {
+            if (change.is_unconfirmed_drop() && !INJECT("control.forget_begun_drop")) return false;
+            record.inherited_ddl.erase(change.at);
+            return true;
+        });
     }
     while (record.inherited_ddl.size() > kMostInherited) record.inherited_ddl.erase(record.inherited_ddl.begin());
     for (const auto& change : record.pending_ddl) record.inherited_ddl.insert(change.at);
@@ -50,7 +54,9 @@ bool TableCloser::see_pending_changes() {
         for (auto& change : surroundings_.pending_ddl->list(side)) {
             change.id = 0;
             change.sent = nullptr;  // It contains passwords.
-            if (surroundings_.others && !change.in_flight) pending.push_back(std::move(change));
+            const bool is_in_flight = std::exchange(change.in_flight, false);
+            if (surroundings_.others && (!is_in_flight || change.is_unconfirmed_drop()))
+                pending.push_back(std::move(change));
         }
     }
     std::ranges::stable_sort(pending, {}, &schema::OwedSchemaChange::at);

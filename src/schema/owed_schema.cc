@@ -66,6 +66,11 @@ EmptiedTables::Name confirmed_name(std::string_view keyspace, std::string_view t
     return {std::string(keyspace), fmt::format("{}/confirmed", table)};
 }
 
+/// The same for OwedSchema::note_reuse().
+EmptiedTables::Name reused_name(const SchemaObject& object) {
+    return {object.keyspace, object.name + "/reused"};
+}
+
 SchemaObject object_behind(const OwedSchemaChange& change) {
     return object_of(cql::parse(change.statement), change.keyspace);
 }
@@ -382,6 +387,20 @@ bool OwedSchema::was_emptied_since(std::string_view keyspace, std::string_view t
 bool OwedSchema::was_cleared_since(std::string_view keyspace, std::string_view table, std::int64_t wall_micros) const {
     return is_noted(confirmed_name(keyspace, table), wall_micros) ||
            is_noted(confirmed_name(keyspace, ""), wall_micros);
+}
+
+Task<void> OwedSchema::note_reuse(SchemaObject object, std::int64_t at) {
+    auto name = reused_name(object);
+    Removal reuse{{std::move(name.first), std::move(name.second)}, at};
+    const auto stored = co_await adopt(std::move(reuse));
+    if (!stored) {
+        log_.error("cannot store that a CREATE uses an existing table; an older DROP could still remove it",
+                   {kv("error", stored.error().what)});
+    }
+}
+
+bool OwedSchema::was_reused_since(const SchemaObject& object, std::int64_t wall_micros) const {
+    return is_noted(reused_name(object), wall_micros) && !INJECT("schema.drop_reused_table");
 }
 
 bool OwedSchema::is_noted(const EmptiedTables::Name& name, std::int64_t since) const {

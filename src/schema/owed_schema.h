@@ -147,6 +147,10 @@ class OwedSchema {
     /// Whether the primary has accepted a TRUNCATE or DROP of the table that began at or after that time. Unlike
     /// was_emptied_since(), it is false in doubt.
     bool was_cleared_since(std::string_view keyspace, std::string_view table, std::int64_t wall_micros) const;
+    /// A client's CREATE has found its table or keyspace on the other cluster, and uses that one. A former leader may
+    /// still hand over a DROP that it has applied only to the primary. A disk error is logged.
+    Task<void> note_reuse(SchemaObject object, std::int64_t at);
+    bool was_reused_since(const SchemaObject& object, std::int64_t wall_micros) const;
     /// Makes a removal wait until the result is destroyed. A replay to a primary calls this before
     /// was_emptied_since(), so that its write cannot arrive after the statement.
     std::shared_ptr<void> delay_removals(SchemaObject table, std::int64_t written_at);

@@ -5,10 +5,19 @@
 #include <fmt/format.h>
 
 #include "base/enum_names.h"
+#include "cql/ddl/effect.h"
+#include "cql/language/parser.h"
 
 namespace penumbra::schema {
 
 using State = OwedSchemaChange::State;
+
+bool OwedSchemaChange::is_unconfirmed_drop() const {
+    if (state != State::asked || other_table.is_nil()) return false;
+    const auto parsed = cql::parse(statement);
+    return parsed.schema && parsed.schema->object == cql::SchemaStatement::Object::table &&
+           cql::ddl::removes_data(parsed);
+}
 
 bool has_role_change(std::span<const OwedSchemaChange> changes, routing::Side to) {
     return std::ranges::any_of(changes, [to](const auto& one) { return one.to == to && one.is_role_change(); });

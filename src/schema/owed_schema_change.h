@@ -43,6 +43,9 @@ struct OwedSchemaChange {
 
     /// See StoredRoleChange.
     bool is_role_change() const { return statement.starts_with("AS '"); }
+    /// Whether it is an unconfirmed DROP of a table or of columns, and has the id of the other cluster's table. A fleet
+    /// stores it before the primary is asked. Repeating it is harmless, because it spares what was created since.
+    bool is_unconfirmed_drop() const;
     bool operator==(const OwedSchemaChange&) const = default;
 };
 bool has_role_change(std::span<const OwedSchemaChange> changes, routing::Side to);

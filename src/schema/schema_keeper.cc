@@ -298,6 +298,9 @@ Task<SchemaKeeper::Paid> SchemaKeeper::pay(OwedSchemaChange change) {
             "the primary did not confirm the change, and its schema does not show whether it was applied";
     } else if (change.state == State::asked && on_primary == Effect::missing) {
         made.record.changes.push_back({"not applied", "the primary did not apply it either"});
+    } else if (drops && cql::ddl::removes_data(*statement) &&
+               context_.owed_schema->was_reused_since(object, change.at)) {
+        made.record.changes.push_back({"not sent", "a later CREATE uses what the cluster has"});
     } else if (text.empty()) {
         made.record.changes.push_back(
             {"not sent", "no column needs to be dropped on this cluster; a resync removes the old values"});

@@ -171,6 +171,7 @@ struct Work {
                                              schema::OwedSchemaChange change);
     static Task<void> offer_to_source(const Work* work, sync::Acceptance accepted, std::string text);
     static Task<void> leave_pending(const Work* work, schema::OwedSchemaChange change);
+    static Task<void> publish_pending(const Work* work);
     static Task<std::optional<Bytes>> await_fleet(const Work* work);
     static Task<Result<cql::SchemaPtr>> see_schema(const Work* work, routing::Side side, Deadline by);
     static Task<void> see_schemas(const Work* work);
@@ -334,7 +335,11 @@ Task<void> resync_successor(const Work* work) {
 /// cluster refuses it and is an authority of the subject.
 Task<std::optional<Bytes>> Work::follow(const Work* work, sync::Acceptance accepted, schema::OwedSchemaChange change) {
     const bool was_authority = work->is_authority_there();
+    const auto before = work->cluster(work->there()).schema();
     const auto made = co_await make(work, accepted, change);
+    if (work->has_creator() && made.is_made() && before &&
+        cql::ddl::effect_of(*work->statement, work->keyspace, *before) == cql::ddl::Effect::there)
+        co_await work->context().owed_schema->note_reuse(work->subject, change.at);
     // The change stays in flight until then, so that nothing takes the new schemas for a change by another hand.
     co_await see_schemas(work);
     if (work->created == cql::SchemaStatement::Object::table && made.is_made()) co_await resync_successor(work);
@@ -379,6 +384,10 @@ Task<void> Work::offer_to_source(const Work* work, sync::Acceptance accepted, st
 /// Returns when the cluster that lacks the change has stopped serving its tables.
 Task<void> Work::leave_pending(const Work* work, schema::OwedSchemaChange change) {
     co_await work->context().owed_schema->update(std::move(change));
+    co_await publish_pending(work);
+}
+
+Task<void> Work::publish_pending(const Work* work) {
     if (!work->context().on_pending_schema) co_return;
     auto closing = work->context().on_pending_schema();
     co_await std::move(closing);
@@ -476,6 +485,8 @@ Task<void> change_schema(ShardServices* shard, ClientPtr client, std::int16_t st
     // The outcome of a pending change is read from the primary's schema, which must not stand in for an acceptance.
     const bool is_stored = work.wanted_there && (!client->identity().has_login() || !work.looks_applied());
     if (is_stored) change = co_await owed.begin(std::move(change));
+    // The next leader must finish it before a client creates the table or the column again.
+    if (shard->fleet() && is_stored && change.is_unconfirmed_drop()) co_await Work::publish_pending(&work);
     if (!in_passing) reply = co_await work.ask();
     if (const auto accepted = sync::Acceptance::of(*reply)) {
         // A DROP with IF EXISTS also succeeds without a change. One that was asked in passing is older than `change`.

@@ -2,7 +2,7 @@
 
 #include <thread>
 
-#include <gtest/gtest.h>
+#include <gmock/gmock.h>
 
 #include "sim/application/mutations.h"
 #include "sim/os/network.h"
@@ -209,6 +209,51 @@ TEST(PendingDdl, AReturningLeaderRepeatsNoDrop) {
         scenario.deployment().start_all();
         std::this_thread::sleep_for(kSettled);
         scenario.expect_nothing_lost("acme");
+    });
+}
+
+/// The target is the primary. The leader dies when only the source has dropped a table with rows. A client creates the
+/// table again and writes to it, before the former leader returns. Returns the ids that the client then reads.
+std::string reuse_name_of_half_dropped_table(Scenario& scenario, bool is_etcd_down) {
+    auto& world = scenario.world();
+    const auto send = [&](const std::string& text) {
+        return Client(scenario.deployment().contact_points()).execute({text});
+    };
+    const std::string create = "CREATE TABLE shop.notes (tenant_id text, id int, PRIMARY KEY (tenant_id, id))";
+    scenario.begin("acme", routing::Phase::target_primary);
+    send(create).value();
+    send("INSERT INTO shop.notes (tenant_id, id) VALUES ('acme', 1)").value();
+    auto& former = scenario.leader();
+    world.set_distance(Side::source, Millis(300));
+    std::this_thread::sleep_for(Seconds(10));
+    if (is_etcd_down) scenario.deployment().etcd().process().kill();
+
+    std::thread dropping([&] { EXPECT_FALSE(send("DROP TABLE shop.notes")); });
+    const auto has_table = [&](Side side) { return world.site(side).cluster().catalog().table("shop", "notes"); };
+    Scenario::await("the DROP on the source", Seconds(20), [&] { return !has_table(Side::source); });
+    scenario.deployment().kill(former);
+    dropping.join();
+    EXPECT_TRUE(has_table(Side::target));
+    if (is_etcd_down) scenario.deployment().etcd().start();
+    scenario.leader();
+
+    send(create).value();
+    Scenario::await("a write", Seconds(10), [&] {
+        return static_cast<bool>(send("INSERT INTO shop.notes (tenant_id, id) VALUES ('acme', 2)"));
+    });
+    scenario.deployment().start_all();
+    std::this_thread::sleep_for(kSettled);
+    return send("SELECT id FROM shop.notes WHERE tenant_id = 'acme'").value().print();
+}
+
+TEST(PendingDdl, TheNextLeaderFinishesADrop) {
+    Scenario::play({"fleet"},
+                   [](Scenario& scenario) { EXPECT_EQ(reuse_name_of_half_dropped_table(scenario, false), "(2)"); });
+}
+
+TEST(PendingDdl, ADropThatEtcdLacksSparesTheRowsOfALaterCreate) {
+    Scenario::play({"fleet"}, [](Scenario& scenario) {
+        EXPECT_THAT(reuse_name_of_half_dropped_table(scenario, true), testing::HasSubstr("(2)"));
     });
 }
 
