@@ -1,7 +1,9 @@
 #include "sync/jobs/row_watch.h"
 
 #include <algorithm>
+#include <limits>
 #include <random>
+#include <ranges>
 #include <set>
 #include <utility>
 
@@ -74,6 +76,24 @@ void RowWatch::note_default_ttls() {
     for (const auto* table : tables_in_scope(*schema, {}, "")) {
         const Observation seen{Observation::Kind::default_ttl, table->keyspace, table->name};
         if (table->default_ttl > 0 && !observations.contains(seen)) observations.add(seen, updated_at_);
+    }
+}
+
+void RowWatch::note_dropped_columns(routing::Side side, const cql::Schema& schema) {
+    auto copied_since = std::numeric_limits<std::int64_t>::max();
+    for (const auto& [id, scope] : scopes_) {
+        if (id != routing::kDefaultScope) copied_since = std::min(copied_since, scope.shadow_since);
+    }
+    for (const auto* table : tables_in_scope(schema, {}, "")) {
+        if (table->dropped.empty() || !has_row_markers(*table) || INJECT("sync.forget_dropped_cells")) continue;
+        const auto latest = std::ranges::max(table->dropped | std::views::values);
+        const Checkpoint::TableName name{table->keyspace, table->name};
+        if (latest < copied_since / 1000 ||
+            std::exchange(tables_[name].dropped_at[static_cast<std::size_t>(side)], latest) == latest)
+            continue;
+        const auto now = Shard::here().clock().wall_micros();
+        options_.evidence.observations->add({Observation::Kind::cell_removal, name.first, name.second}, now);
+        options_.evidence.cell_removals->add_scan(name, now / 1'000'000);
     }
 }
 
@@ -172,12 +192,20 @@ Task<void> RowWatch::follow_changes(RowWatch* self) {
                      {&self->pass_ended_, evidence.clusters_changed.get(), &evidence.observations->changed(),
                       &evidence.key_only_rows->changed(), &evidence.cell_removals->changed()});
     std::pair<std::uint64_t, cql::SchemaPtr> updated_for;
+    std::array<std::pair<std::int64_t, cql::SchemaPtr>, 2> noted_for;
     while (!self->stop_.requested()) {
         const auto seen = Notifier::version_of(notifiers);
         self->note_default_ttls();
         // Client shards wait for the records while an update walks them.
         const std::pair inputs(Notifier::version_of(self->options_.scopes_changed), self->clusters_.target.schema());
         if (inputs.second && std::exchange(updated_for, inputs) != inputs) self->update_scopes(*inputs.second);
+        const std::array schemas{self->clusters_.source.schema(), inputs.second};
+        for (const auto side : routing::kSides) {
+            const auto at = static_cast<std::size_t>(side);
+            const std::pair state(self->updated_at_, schemas[at]);
+            if (schemas[at] && std::exchange(noted_for[at], state) != state)
+                self->note_dropped_columns(side, *schemas[at]);
+        }
         self->schedule();
         for (auto& pass : self->running_) {
             if (pass && !has_proof(self->scopes_)) pass->request();

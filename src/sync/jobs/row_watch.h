@@ -47,7 +47,8 @@ class RowWatch {
     };
     struct Table {
         Lane scan_lane = Lane::small_tables;
-        std::array<Passes, 3> passes;  ///< by WatchPass::Kind
+        std::array<Passes, 3> passes;                 ///< by WatchPass::Kind
+        std::array<std::int64_t, 2> dropped_at = {};  ///< by Side: the latest DROP of a column that has caused a scan
 
         Passes& of(WatchPass::Kind kind) { return passes[static_cast<std::size_t>(kind)]; }
     };
@@ -62,6 +63,8 @@ class RowWatch {
     void update_scopes(const cql::Schema& schema);
     /// Rows keep a default TTL after it was changed.
     void note_default_ttls();
+    /// The DROP of a column may take the last cell of any row, so its table is scanned.
+    void note_dropped_columns(routing::Side side, const cql::Schema& schema);
     /// Marks the tables of a scope whose keys an earlier process or leader has recorded, or no release at all.
     void inherit(routing::ScopeId id, const ReplayScope& scope, const cql::Schema& schema) const;
     /// Computes when each pass is due.

@@ -166,6 +166,26 @@ TEST(BusyDdl, AColumnIsReplaced) {
     play_everywhere({"v int, n int", statements, "v = 7", "7", true});
 }
 
+TEST(BusyDdl, ACopiedRowEndsWithItsLastColumn) {
+    for (const auto phase : {Phase::shadow_sync, Phase::target_primary}) {
+        Scenario::play({}, [phase](Scenario& scenario) {
+            Client client(scenario.deployment().contact_points());
+            client.execute({create_busy("v int, n int")}).value();
+            client.execute({"UPDATE shop.busy SET v = 7 WHERE tenant_id = 'acme' AND id = 1"}).value();
+            client.execute({"INSERT INTO shop.busy (tenant_id, id, v) VALUES ('acme', 2, 7)"}).value();
+            std::this_thread::sleep_for(Seconds(10));  // Penumbra resyncs a table that appears during a migration.
+            scenario.begin("acme", phase);
+            succeed(scenario.world(), {"verify", "acme"});
+            std::this_thread::sleep_for(Seconds(10));
+            client.execute({"ALTER TABLE shop.busy DROP v"}).value();
+            std::this_thread::sleep_for(Seconds(10));
+            for (const auto side : routing::kSides)
+                EXPECT_EQ(scenario.world().site(side).cluster().read("SELECT id FROM shop.busy").value().print(),
+                          "(2)");
+        });
+    }
+}
+
 TEST(BusyDdl, ATableIsReplaced) {
     play_everywhere({"v int", {"DROP TABLE shop.busy", create_busy("v int")}, "v = 7", "7", true});
 }
