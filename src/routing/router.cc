@@ -58,6 +58,12 @@ Router::Router(Epoch epoch, Phase default_phase, ScopeMapPtr scopes, std::vector
     for (const auto& table : scopes_->tables()) tables_.push_back(routes_of(table, by_selector));
 }
 
+bool Router::is_unknown_on_primary(std::string_view keyspace, std::string_view name) const {
+    const auto& replaced = availability_.replaced_schema;
+    return replaced && replaced->table(keyspace, name) == nullptr &&
+           std::ranges::count(table(keyspace, name).phases(), metadata_side(), primary_of) == 0;
+}
+
 TableRoutes Router::routes_of(const ScopeMap::Table& table, std::span<const PhaseSet> by_selector) const {
     if (!table.has_named_tenants && !table.whole) return untouched_;
     TableRoutes routes;

@@ -79,6 +79,7 @@ struct Availability {
     /// Answers logins, system tables and schema changes in place of the default phase's primary.
     std::optional<Side> stand_in = std::nullopt;
     std::optional<Side> retired = std::nullopt;  ///< gets no schema changes any more
+    cql::SchemaPtr replaced_schema = nullptr;    ///< with a stand-in: the last known one of the other cluster
 
     bool operator==(const Availability&) const = default;
 };
@@ -144,6 +145,8 @@ class Router {
     const cql::SchemaPtr& schema() const { return scopes_->schema(); }
     /// Null if schema() is that of one cluster.
     const BorrowedSchemaPtr& borrowed_schema() const { return borrowed_; }
+    /// Whether only the stand-in is known to have this table, although all its rows are routed to the other cluster.
+    bool is_unknown_on_primary(std::string_view keyspace, std::string_view name) const;
     /// Of a statement that may touch anything: not understood, or no table of the schema.
     Phase of_everything() const;
     /// Everything is target_only: nothing of the source is read, written or kept in step any more, and it may be gone.

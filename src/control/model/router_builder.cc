@@ -5,6 +5,8 @@
 #include <memory>
 #include <utility>
 
+#include "base/inject.h"
+
 namespace penumbra::control {
 
 namespace {
@@ -20,7 +22,10 @@ routing::Availability availability_of(const RouterBuilder::Input& input,
                                       std::span<const routing::MigrationRoute> routes) {
     routing::PhaseSet phases;
     for (const auto& one : routes) phases.add(one.route.phase);
-    return input.availability ? input.availability(phases) : routing::Availability();
+    auto availability = input.availability ? input.availability(phases) : routing::Availability();
+    if (availability.stand_in && !INJECT("control.trust_stand_in_table"))
+        availability.replaced_schema = input.schema(routing::other(*availability.stand_in));
+    return availability;
 }
 
 }  // namespace

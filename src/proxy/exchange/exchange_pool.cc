@@ -165,10 +165,7 @@ Task<void> ExchangePool::refresh_and_start(ExchangePool* self) {
     while (!self->waiting_for_schema_.empty()) {
         self->in_refresh_ = std::exchange(self->waiting_for_schema_, {});
         const auto refreshed = co_await self->shard_.see_schema();
-        if (!refreshed) {
-            self->shard_.log().warn("cannot load the schema for an unknown table",
-                                    {kv("error", refreshed.error().what)});
-        }
+        if (!refreshed) self->shard_.throttled_log().schema_failure(refreshed.error());
         for (const auto& [exchange, serial] : std::exchange(self->in_refresh_, {})) {
             if (exchange->request().serial == serial) exchange->on_schema_reload(static_cast<bool>(refreshed));
         }

@@ -172,6 +172,7 @@ void add_part(const Statement& statement, const ValueFinder& finder, std::string
     if (table == nullptr) {
         plan.unknown_table |= !routing::is_system_keyspace(part.keyspace);
     } else {
+        plan.unknown_table |= plan.router->is_unknown_on_primary(part.keyspace, part.table);
         plan.is_counter |= table->is_counter;
         if (part.routes->depends_on_tenant()) {
             part.tenant = finder.column(statement, *part.routes->tenant_column());

@@ -31,6 +31,12 @@ void ThrottledLog::late_journal(routing::Side destination) {
                {kv("owed_to", destination), kv("more", dropped)});
 }
 
+void ThrottledLog::schema_failure(const Error& why) {
+    std::uint64_t dropped = 0;
+    if (!schema_failure_.pass(Shard::here().now(), dropped)) return;
+    log_.warn("cannot load the schema for an unknown table", {kv("error", why.what), kv("more", dropped)});
+}
+
 void ThrottledLog::client_clock(std::string_view client, std::string_view skew) {
     std::uint64_t dropped = 0;
     if (!client_clock_.pass(Shard::here().now(), dropped)) return;

@@ -22,6 +22,8 @@ class ThrottledLog {
     /// The disk did not store a pending write for `destination` in time.
     void late_journal(routing::Side destination);
     void journal_failure(const Error& why);
+    /// The reload of the schema for a request on an unknown table has failed.
+    void schema_failure(const Error& why);
     /// The primary executed a statement that the parser does not understand.
     void unparsed_statement(std::string_view text, bool is_read);
     /// `skew` is such as "15.0 s ahead".
@@ -32,6 +34,7 @@ class ThrottledLog {
     LogLimit turned_away_;
     LogLimit shadow_failure_{std::chrono::minutes(1)};
     LogLimit late_journal_;
+    LogLimit schema_failure_;
     LogLimit unparsed_;
     LogLimit client_clock_{std::chrono::minutes(1)};
 };

@@ -350,6 +350,24 @@ TEST(Ownership, ATableMadeDirectlyAfterAFailoverHasARemedyThatWorksInTheOutage) 
     }
 }
 
+TEST(Ownership, AReturningSourceTakesNoWriteBeforeItsNewTableIsKnown) {
+    Scenario::play({}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        scenario.begin("acme", Phase::target_primary);
+        // The control connection then waits longer between its attempts than those of the clients.
+        scenario.set_links(Side::source, network::cut);
+        for (const auto side : {Side::target, Side::source}) world.site(side).execute(kLedger);
+        std::this_thread::sleep_for(Millis(1600));
+        scenario.set_links(Side::source, network::open);
+        std::vector<int> acknowledged;
+        for (int id = 0; id < 200; ++id, std::this_thread::sleep_for(Millis(20))) {
+            if (answer_to(world, ledger_entry("acme", id)).empty()) acknowledged.push_back(id);
+        }
+        ASSERT_FALSE(acknowledged.empty());
+        EXPECT_EQ(answer_to(world, ledger_of("acme")), fmt::format("({})", fmt::join(acknowledged, ") (")));
+    });
+}
+
 /// The target has a row in shop.ledger, and shop.wages. It is the standby of everything.
 void give_the_standby_two_tables(World& world) {
     succeed(world, {"run", "--all", "--create", "--purpose", "standby"});
