@@ -149,10 +149,15 @@ void finish_move(World& world, Checkers& checkers, const std::string& name) {
             world.command({"migration", "edit", name, "--purpose", "move"});
         }
         repeats = std::exchange(last_advice, migration.next_command) == migration.next_command ? repeats + 1 : 0;
-        if (count == kMostAdvice || repeats > kMostRepeats) {
+        if (count >= kMostAdvice || repeats > kMostRepeats) {
             const auto closed = closed_gates_of(world, last_change);
             if (const auto obstacle = obstacle_of(world, migration, closed); !obstacle.empty())
                 return world.history.count_excuse(obstacle);
+            // The remedy after the last refusal may have opened the gates.
+            if (closed.empty() && !last_change.empty() && world.command(std::exchange(last_change, {})).succeeded()) {
+                checkers.check();
+                continue;
+            }
             const auto text = fmt::format("{} stays in {}, {}; next: {}; {}", name, to_string(migration.phase),
                                           migration.sync, migration.next_command, one_line(last_answer));
             return world.history.violate({"advice_ends_nowhere", text});
