@@ -332,7 +332,7 @@ Task<Unit> Server::close_tables_without_ddl() {
 
 Task<Result<std::string>> Server::check_removal(schema::SchemaObject subject) {
     auto* own = workflow();
-    if (!own || !own->is_running()) co_return fail(Errc::unavailable, "this proxy does not run the workflow");
+    if (!own || !own->is_running()) co_return fail(Errc::shutting_down, "this proxy does not run the workflow");
     auto checking = own->coordinator().check_removal_of_rows({subject.keyspace, subject.name});
     auto why = co_await std::move(checking);
     co_return why;

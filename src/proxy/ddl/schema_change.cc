@@ -234,6 +234,12 @@ Task<std::optional<Bytes>> Work::spare_others_rows(Work* work) {
     }
     const auto why = co_await schema::removal_refusal(work->context().check_removal, &*work->statement, work->keyspace);
     if (why && why.value().empty()) co_return std::nullopt;
+    // The next leader would not know this change, and could run a later one before it.
+    if (!why && why.error().code == Errc::shutting_down && work->shard->fleet() &&
+        !INJECT("proxy.drop_while_leaving")) {
+        co_return error_frame(work->client->version(), cql::ErrorCode::is_bootstrapping,
+                              "the leader of the fleet is changing; the statement was not executed");
+    }
     const auto own = work->cluster(work->primary).schema();
     if (is_shadow && !why) {
         work->why_deferred = why.error().what;

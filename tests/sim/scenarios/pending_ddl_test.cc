@@ -257,6 +257,27 @@ TEST(PendingDdl, ADropThatEtcdLacksSparesTheRowsOfALaterCreate) {
     });
 }
 
+TEST(PendingDdl, ALeaderThatStopsLeavesADropToTheNextOne) {
+    for (const auto delay : {Millis(1), Millis(20), Millis(40), Millis(80), Millis(160)}) {
+        Scenario::play({"fleet"}, [delay](Scenario& scenario) {
+            auto& world = scenario.world();
+            scenario.begin("acme", routing::Phase::shadow_sync);
+            auto& former = scenario.leader();
+            scenario.avoid(former);
+            EXPECT_EQ(world.session.send_ddl("CREATE TABLE shop.notes (id int PRIMARY KEY)"), Outcome::applied);
+            world.set_distance(Side::source, Millis(20));
+            std::this_thread::sleep_for(Seconds(3));
+            std::thread stopping([&] { EXPECT_TRUE(scenario.deployment().stop(former)); });
+            std::this_thread::sleep_for(delay);
+            for (const auto* change : {"DROP TABLE shop.notes", "CREATE TABLE shop.notes (name text PRIMARY KEY)"})
+                EXPECT_EQ(world.session.send_ddl(change), Outcome::applied) << change;
+            stopping.join();
+            std::this_thread::sleep_for(kSettled);
+            EXPECT_TRUE(shadow_has(scenario, "name", "notes"));
+        });
+    }
+}
+
 TEST(PendingDdl, ATableStaysClosedWhileEtcdListsItsDrop) {
     Scenario::play({"fleet"}, [](Scenario& scenario) {
         auto& world = scenario.world();
