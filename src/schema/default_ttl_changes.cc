@@ -4,6 +4,7 @@
 
 #include <boost/algorithm/string/predicate.hpp>
 
+#include "base/inject.h"
 #include "cql/language/parser.h"
 
 namespace penumbra::schema {
@@ -13,7 +14,9 @@ DefaultTtlChanges::State DefaultTtlChanges::of(routing::Side to, std::string_vie
         reload();
     auto found = State::none;
     for (const auto& change : changes_) {
-        if (change.to == to && change.table.name == table && change.table.keyspace == keyspace)
+        // The cluster that gets the statement first may be the shadow.
+        const bool matters = change.to == to || (change.state == State::in_flight && !INJECT("schema.ttl_of_one_side"));
+        if (matters && change.table.name == table && change.table.keyspace == keyspace)
             found = std::max(found, change.state);
     }
     return found;

@@ -73,6 +73,7 @@ class BusyChange {
         EXPECT_EQ(migration.rejected, 0);
         const auto rows_on = [this](Side side) { return world_.site(side).cluster().read(kSelect).value().print(); };
         EXPECT_EQ(rows_on(Side::source), rows_on(Side::target));
+        succeed(world_, {"verify", "acme"});  // It also compares TTLs and timestamps.
     }
 
   private:
@@ -196,6 +197,10 @@ TEST(BusyDdl, ACounterTableIsReplaced) {
 
 TEST(BusyDdl, ACounterTableReplacesAPlainOne) {
     play_everywhere({"v int", {"DROP TABLE shop.busy", create_busy("v counter")}, "v = v + 7", "7", true});
+}
+
+TEST(BusyDdl, TheDefaultTtlChanges) {
+    play_everywhere({"v int", {"ALTER TABLE shop.busy WITH default_time_to_live = 86400"}, "v = 7", "7"});
 }
 
 TEST(BusyDdl, ATableIsTruncated) {
