@@ -170,8 +170,13 @@ void RestartWatch::doubt(routing::Side side, const Exposure& exposure, std::size
         event::ClusterRestarted restart{side, exposure.within(written.of(id, migration.scope))};
         restart.witnesses = exposure.within(witnesses.of(id, migration.scope)) - restart.rows;
         // A difference that has another explanation says nothing about older files.
-        if (const auto doubted = migration.sync.doubts.rows(); !doubted.is_all())
+        if (const auto doubted = migration.sync.doubts.rows(); !doubted.is_all() && !restart.witnesses.empty()) {
             restart.witnesses = restart.witnesses - doubted;
+            // Nothing then rules older files out, so the repair of the shadow's own loss must not trust this primary.
+            if (restart.witnesses.empty() && side == routing::primary_of(migration.phase) &&
+                !INJECT("control.trust_without_witness"))
+                restart.rows = restart.rows | exposure.within(migration.sync.doubts.rows({Doubt::Cause::shadow_lost}));
+        }
         if (restart.rows.empty() && restart.witnesses.empty()) continue;
         book_.note(id, restart);
         ++affected;
