@@ -101,8 +101,10 @@ void Excuses::review(Partition& partition) {
     const bool is_shadowed = owner && owner->is_shadowed();
     const bool is_proven = is_shadowed && (owner->sync == "in_step" || owner->sync == "behind");
     const bool do_values_tell = partition.was_reset || !world_.may_hide_times(partition);
-    if (do_values_tell && world_.is_right_on(side, partition) &&
-        (!is_proven || world_.is_right_on(other(side), partition))) {
+    // A row that may be expiring now passes with any value, so the comparison is that of a much later read.
+    const auto stored = world_.site(side).cluster().read(partition.select());
+    const bool is_right = stored && !partition.mismatch(partition.select(), stored.value(), Nanos::max());
+    if (do_values_tell && is_right && (!is_proven || world_.is_right_on(other(side), partition))) {
         partition.is_excused = partition.needs_reset = false;
         world_.only_copies.erase(&partition);
         world_.truncated_with_late_writes.erase(&partition);
