@@ -3,11 +3,14 @@ same schema as far as they can, and what became of each change is told."""
 
 from __future__ import annotations
 
+import contextlib
+
 import pytest
 from cassandra import InvalidRequest
-from cassandra.protocol import ConfigurationException
+from cassandra.protocol import ConfigurationException, OverloadedErrorMessage, ServerError
 
 import support
+from far_link import far_link
 from support import CommandFailed, Penumbra
 
 pytestmark = pytest.mark.cassandra_only("the words are those of Cassandra 4.1 and 5.0")
@@ -122,6 +125,44 @@ def test_a_column_that_only_the_target_has_closes_the_gate(penumbra, connect, ta
     support.eventually(lambda: "extra" in gates(), "the gate names the column")
     with pytest.raises(CommandFailed):
         process.cli("switch", "m", "--to", "shadow_async")
+
+
+def test_no_write_bypasses_the_migration_of_a_table_that_is_being_created(penumbra, connect, source, keyspace) -> None:
+    with far_link(f"{support.NET}.12:9042", source.contact_point, 0) as link:
+        process = penumbra("--source", link.listen)
+        client = connect(process)
+        client.execute(f"CREATE KEYSPACE {keyspace} WITH replication = {REPLICATION}", timeout=60)
+        client.execute(f"CREATE TABLE {keyspace}.first (k int PRIMARY KEY)", timeout=60)
+        client.execute(f"INSERT INTO {keyspace}.first (k) VALUES (1)")
+        process.cli("migration", "create", "all", "--table", f"{keyspace}.*")
+        process.cli("run", "all", "--until", "target_primary")
+        insert = f"INSERT INTO {keyspace}.t (k) VALUES (%s)"
+        errors = []
+        for session in (client, connect(source)):
+            with pytest.raises(InvalidRequest) as refused:
+                session.execute(insert, [0])
+            errors.append(str(refused.value))
+        assert errors[0] == errors[1]
+
+        # Some write is always between the proxy's look at the schema and its arrival on the source.
+        link.set(0.3)
+        acknowledged, writes = set(), []
+
+        def write() -> bool:
+            key = len(writes)
+            writes.append(client.execute_async(insert, [key]))
+            writes[-1].add_callback(lambda _: acknowledged.add(key))
+            if key == 50:
+                writes.append(client.execute_async(f"CREATE TABLE {keyspace}.t (k int PRIMARY KEY)", timeout=60))
+            return len(acknowledged) > 100
+
+        support.eventually(write, "the new table takes writes", interval=0.01)
+        for future in writes:
+            # Cassandra answers "Unknown CF" for a moment while it creates the table.
+            with contextlib.suppress(InvalidRequest, OverloadedErrorMessage, ServerError):
+                future.result()
+        assert acknowledged <= {row[0] for row in client.execute(f"SELECT k FROM {keyspace}.t")}
+        process.stop()
 
 
 def test_datacenters_have_their_own_names(penumbra, connect, source, target, keyspace) -> None:
