@@ -17,6 +17,8 @@ namespace {
 /// Bounds what a promotion remembers to spare work.
 constexpr std::size_t kMaxRecent = 16'384;
 constexpr const char* kOvertakenDoubt = "not applied: it is older than a TRUNCATE or DROP, and could undo that";
+/// Later resyncs and repairs of its rows did not wait for it, and carry neither all tombstones nor all timestamps.
+constexpr const char* kRejectedDoubt = "applied after it was rejected: it may have restored deleted data";
 constexpr const char* kUnconfirmedDoubt = "the new primary did not confirm it: ";
 
 /// An acknowledged write may have no other copy, so only a TRUNCATE or DROP that has surely run withholds it.
@@ -80,8 +82,7 @@ Task<StepOutcome> PromotionMode::promote_statement(const RunningStep* step, Byte
     if (!sent && sent.error().code == Errc::cancelled) co_return outcome_of(sent.error());
     if (!sent && item.kind == Item::Kind::mutation)
         co_return StepOutcome{StepOutcome::Kind::refused, to_string(sent.error())};
-    auto doubt = item.entry.is_retried ? "applied after it was rejected: it may have restored deleted data"
-                                       : age_doubt(item.rows, written_at);
+    auto doubt = item.entry.is_retried ? kRejectedDoubt : age_doubt(item.rows, written_at);
     // No client relies on an unconfirmed write.
     if (is_overtaken) doubt = item.kind == Item::Kind::mutation ? kOvertakenDoubt : "";
     if (sent && !doubt.empty()) {
@@ -170,7 +171,11 @@ Task<Status> PromotionMode::apply(const EffectEntry* entry, const EffectWrite* w
         const auto rest = entry->statement(*write, write->without_lists);
         const auto sent = co_await send_or_reject(entry, &rest, EffectWrite::Kind::idempotent);
         if (!sent && doubt.empty()) doubt = kUnconfirmedDoubt + sent.error().what;
+        is_applied = sent && sent.value();
     }
+    const bool was_rejected = entry->step->item().entry.is_retried && !INJECT("sync.trust_rejected_effect");
+    if (is_applied && was_rejected && write->kind != EffectWrite::Kind::counter && doubt.empty())
+        doubt = kRejectedDoubt;
     if (!is_wanted() || entry->step->stop->requested()) co_return fail(Errc::cancelled, "stopped");
     if (doubt.empty()) co_return ok();
     const auto listed = write->frame.empty() ? Owed(write->row) : Owed(std::move(whole));
