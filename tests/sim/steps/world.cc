@@ -288,8 +288,12 @@ bool World::excuse_writes_at_risk() {
         const bool is_gap = key.find('=') == std::string::npos;
         for (auto* partition : partitions_of(cli::text(entry, "migration"))) {
             const bool has_table = table == partition->table().full_name() || table.find('.') == std::string::npos;
-            if (has_table && (is_gap || partition->has_key(key)))
-                excuse_gap(*partition, is_gap ? "listed_gap" : "listed_at_risk");
+            if (!has_table || (!is_gap && !partition->has_key(key))) continue;
+            excuse_gap(*partition, is_gap ? "listed_gap" : "listed_at_risk");
+            // The survivor keeps a listed write that the lost cluster has refused. That row is no lost deletion.
+            const auto copy = only_copies.find(partition);
+            if (is_gap || copy == only_copies.end() || !application.with_refused_writes.contains(partition)) continue;
+            std::erase_if(copy->second.deleted_rows, [&](int row) { return key.ends_with(fmt::format("id={}", row)); });
         }
     }
     return true;
