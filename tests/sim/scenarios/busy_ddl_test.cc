@@ -1,6 +1,7 @@
 // An application keeps writing while its schema changes. The writes are so dense that one meets each moment of the
 // change.
 
+#include <functional>
 #include <list>
 #include <map>
 #include <thread>
@@ -42,11 +43,13 @@ class BusyChange {
         std::this_thread::sleep_for(Seconds(3));
     }
 
-    void write_across_change() {
+    /// `event` begins with the change.
+    void write_across_change(const std::function<void()>& event = {}) {
         std::list<std::thread> threads;
         for (int id = 1; id < kChangeAt || !ended_ || elapsed() < *ended_ + Millis(200); ++id) {
             threads.emplace_back([this, id] { write(id); });
             if (id == kChangeAt) threads.emplace_back([this] { run_statements(); });
+            if (id == kChangeAt && event) threads.emplace_back(event);
             std::this_thread::sleep_for(Millis(5));
         }
         for (auto& thread : threads) thread.join();
@@ -131,6 +134,39 @@ void play_everywhere(const Change& change) {
             }
         }
     }
+}
+
+/// Plays the event beside a new table, a new list and a replaced table, with each cluster as the primary.
+void play_beside_changes(void (*event)(Scenario&)) {
+    const std::vector<Change> changes{
+        {"", {create_busy("v int")}, "v = 7", "7"},
+        {"n int", {"ALTER TABLE shop.busy ADD v list<int>"}, "v = v + [7]", "[7]"},
+        {"v int", {"DROP TABLE shop.busy", create_busy("v int")}, "v = 7", "7", true},
+    };
+    for (const auto& change : changes) {
+        for (const auto phase : {Phase::shadow_sync, Phase::target_primary}) {
+            SCOPED_TRACE(fmt::format("{}, {}", change.statements.front(), to_string(phase)));
+            Scenario::play({"fleet", "replicas"}, [&](Scenario& scenario) {
+                BusyChange busy(scenario, change);
+                busy.prepare(phase, Side::source);
+                busy.write_across_change([&] { event(scenario); });
+                busy.expect_acknowledged_rows();
+                busy.expect_equal_clusters();
+            });
+        }
+    }
+}
+
+TEST(BusyDdl, ThePrimaryChangesMeanwhile) {
+    play_beside_changes([](Scenario& scenario) { scenario.change_primary("acme"); });
+}
+
+TEST(BusyDdl, AnotherProxyRestartsMeanwhile) {
+    play_beside_changes([](Scenario& scenario) {
+        // The statements of the change go to the first proxy.
+        EXPECT_TRUE(scenario.deployment().stop(scenario.deployment().proxies().back()));
+        scenario.deployment().start_all();
+    });
 }
 
 TEST(BusyDdl, AMissingTableHasTheServersError) {
