@@ -47,6 +47,22 @@ Task<void> use_keyspace(ShardServices* shard, ClientPtr client, std::int16_t str
                     [&](Bytes& out, const cql::ResponseHead& head) { cql::encode_set_keyspace(out, head, keyspace); });
 }
 
+/// Whether the default primary has the table, and no migration has rows in it. A stand-in's schema may lack that one.
+bool is_outside_migrations(const ShardServices& shard, const PlanPart& part) {
+    const auto& router = *shard.router();
+    const auto schema = shard.context().cluster(routing::primary_of(router.default_phase())).schema();
+    const auto* table = schema ? schema->table(part.keyspace, part.table) : nullptr;
+    if (table != nullptr && table->is_view) table = schema->table(table->keyspace, table->base);
+    if (table == nullptr || routing::is_shadowed(router.default_phase())) return false;
+    const bool has_tenants = router.tenant_column().column_of(*table) != nullptr;
+    for (std::size_t at = 0; at < router.migrations().size(); ++at) {
+        const auto& scope = router.scopes()->outline(at);
+        const bool has_begun = router.migrations()[at].route.phase != router.default_phase();
+        if (has_begun && (has_tenants || scope.all_tenants()) && scope.names(*table)) return false;
+    }
+    return true;
+}
+
 /// A PREPARE has no effect, and gives the cluster's own error for a missing table. Applications match that text.
 Task<void> explain_unknown_table(ShardServices* shard, ClientPtr client, std::int16_t stream, Bytes prepare,
                                  std::string keyspace) {
@@ -149,7 +165,17 @@ bool refuse_unknown_table(ShardServices& shard, const ClientRequest& request, bo
     // Such a table is new and empty, or one of a server's virtual tables.
     if ((is_schema_current && !request.is_write()) || INJECT("proxy.use_unknown_table")) return false;
 
-    const auto& piece = *std::ranges::find_if(request.pieces, [](const Piece& one) { return one.plan->unknown_table; });
+    const auto is_harmless = [&](const PlanPart& part) {
+        const bool is_known = router.schema() && router.schema()->table(part.keyspace, part.table) != nullptr &&
+                              !router.is_unknown_on_primary(part.keyspace, part.table);
+        return is_known || is_outside_migrations(shard, part);
+    };
+    const auto found = std::ranges::find_if(request.pieces, [&](const Piece& one) {
+        return one.plan->unknown_table && !std::ranges::all_of(one.plan->parts, is_harmless);
+    });
+    if (found == request.pieces.end()) return false;
+
+    const auto& piece = *found;
     Bytes prepare;
     cql::encode_prepare(prepare, {.version = request.version}, piece.cql());
     const auto& keyspace = piece.prepared ? piece.prepared->text->keyspace : request.keyspace;

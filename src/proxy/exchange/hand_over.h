@@ -12,7 +12,8 @@ bool hand_over(ShardServices& shard, const ClientRequest& request);
 
 /// Takes over a request whose table is still unknown after a reload of the schema, and answers with an error. The
 /// table may exist by the time the request arrives, and the default route would bypass its migration. Returns false if
-/// that route is harmless: no migration has another one, or the request only reads and the reload has succeeded.
+/// that route is harmless: no migration can have rows of the table, or the request only reads and the reload has
+/// succeeded.
 bool refuse_unknown_table(ShardServices& shard, const ClientRequest& request, bool is_schema_current);
 
 }  // namespace penumbra::proxy
