@@ -152,11 +152,13 @@ TEST_F(PendingChanges, AShardFollowsEachStateOfADefaultTtl) {
     change = loop_.run<OwedSchemaChange>([&] { return changes_.begin(change); });
     EXPECT_EQ(ttls.of(kTo, "ks", "a"), in_flight);
     EXPECT_EQ(ttls.of(kTo, "ks", "b"), none);
-    EXPECT_EQ(ttls.of(routing::other(kTo), "ks", "a"), none);
+    EXPECT_EQ(ttls.of(routing::other(kTo), "ks", "a"), in_flight)
+        << "the cluster that is asked first may be the shadow";
     for (const auto state : {State::refused, State::owed}) {
         change.state = state;
         loop_.run_void([&] { return changes_.update(change); });
         EXPECT_EQ(ttls.of(kTo, "ks", "a"), state == State::owed ? pending : none);
+        EXPECT_EQ(ttls.of(routing::other(kTo), "ks", "a"), none);
     }
     loop_.run_void([&] { return changes_.settle(change.id); });
     EXPECT_EQ(ttls.of(kTo, "ks", "a"), none);

@@ -11,8 +11,9 @@ namespace {
 using cql::ErrorCode;
 using cql::Opcode;
 
-constexpr auto kUpdate = "UPDATE app.rows SET v = :x, w = :x WHERE tenant = :who AND id = :n";
-constexpr auto kSent = "UPDATE app.rows SET v = ?, w = ? WHERE tenant = ? AND id = ?";
+// The table has one text column, and a write to an unknown one would be resynced.
+constexpr auto kUpdate = "UPDATE app.rows SET v = :x, v = :x WHERE tenant = :who AND id = :n";
+constexpr auto kSent = "UPDATE app.rows SET v = ?, v = ? WHERE tenant = ? AND id = ?";
 const auto kAcmeText = cql::encode_text("acme");
 const auto kX = cql::encode_text("x");
 const auto kY = cql::encode_text("y");
