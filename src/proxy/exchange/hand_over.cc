@@ -65,9 +65,8 @@ bool is_outside_migrations(const ShardServices& shard, const PlanPart& part) {
 
 /// A PREPARE has no effect, and gives the cluster's own error for a missing table. Applications match that text.
 Task<void> explain_unknown_table(ShardServices* shard, ClientPtr client, std::int16_t stream, Bytes prepare,
-                                 std::string keyspace) {
+                                 std::string keyspace, Deadline by) {
     const auto side = routing::primary_of(shard->router()->default_phase());
-    const auto by = Deadline::in(Shard::here().clock(), shard->options().request_timeout);
     const auto reply = co_await ask_primary(client, side, std::move(keyspace), std::move(prepare), by);
     if (refusal_code(reply)) {
         reply_outcome(*client, stream, reply, side);
@@ -179,7 +178,8 @@ bool refuse_unknown_table(ShardServices& shard, const ClientRequest& request, bo
     Bytes prepare;
     cql::encode_prepare(prepare, {.version = request.version}, piece.cql());
     const auto& keyspace = piece.prepared ? piece.prepared->text->keyspace : request.keyspace;
-    auto work = explain_unknown_table(&shard, request.client, request.stream, std::move(prepare), keyspace);
+    const Deadline by{request.deadline.at()};  // The reload has used a part of the request's time.
+    auto work = explain_unknown_table(&shard, request.client, request.stream, std::move(prepare), keyspace, by);
     shard.tasks().spawn(run_as_request(&shard, request.client, request.frame.size(), std::move(work)));
     return true;
 }
