@@ -26,7 +26,7 @@ Task<void> TableCloser::load() {
         unbuilt_[closed.rows == routing::ClosedTable::Rows::on_target ? 1 : 0].push_back(closed);
     if (!surroundings_.others) co_return;
     // A leader announces the default scope while it has a change to apply. Without that the list may be stale, because
-    // a leader of an older release does not keep it.
+    // a leader of an older release does not keep it. An unconfirmed DROP is not announced, and is harmless if stale.
     if (!surroundings_.others->awaits_journal(routing::kDefaultScope) || INJECT("control.forget_stored_ddl")) {
         std::erase_if(record.pending_ddl, [&record](const schema::OwedSchemaChange& change) {
             if (change.is_unconfirmed_drop() && !INJECT("control.forget_begun_drop")) return false;
