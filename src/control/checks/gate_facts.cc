@@ -218,13 +218,14 @@ Task<std::vector<GateResult>> GateFacts::decide_data_gates(Migration migration, 
     }
     const auto target = surroundings_.target.schema();
     const auto source = surroundings_.source.schema() ? surroundings_.source.schema() : target;
-    if (!target) co_return gates;
-    const auto tables = sync::tables_in_scope(*source, migration.scope, options_.tenant_column);
+    // A cancel requires neither cluster.
+    const auto tables = source ? sync::tables_in_scope(*source, migration.scope, options_.tenant_column) : Tables();
     const auto seen = surroundings_.evidence.observations->all();
-    gates.push_back(tombstones_gate(tables, *target));
-    if (move.changes_primary() || move.to == Phase::target_only)
+    if (move.changes_primary() || !routing::is_shadowed(move.to))
         std::ranges::move(evidence_gates(migration, tables, routing::primary_of(move.to), seen),
                           std::back_inserter(gates));
+    if (!target) co_return gates;
+    gates.push_back(tombstones_gate(tables, *target));
     auto divided = tables;
     std::erase_if(divided, [this](const cql::Table* table) {
         return !routes_.router()->has_rows_on(Side::source, table->keyspace, table->name);

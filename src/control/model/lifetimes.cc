@@ -23,6 +23,10 @@ std::string name_of(const cql::Table& table) {
     return table.keyspace + "." + table.name;
 }
 
+Side copied_side(const Migration& migration, const sync::Evidence& evidence) {
+    return evidence.observations->copied_side(migration.id, migration.shadow_since.value_or(0));
+}
+
 /// A rule gives elements their TTL only in a copy, so the migration's own elements stay in doubt until its next one.
 bool lacks_element_ttls(const cql::Table& table, const Guesses& guesses, Observation::Kind kind) {
     const auto& seen = *guesses.evidence.observations;
@@ -166,7 +170,8 @@ GateResult ttls_gate(const Tables& tables, const Guesses& guesses, Nanos usage_w
 GateResult lifetimes_gate(const Tables& tables, const Guesses& guesses, const EndedRows::Tables& ended) {
     const auto& migration = guesses.migration;
     const auto switched_at = migration.sync.switched_at.value_or(0);
-    const bool has_switched = switched_at > 0 && routing::primary_of(migration.phase) == guesses.side;
+    const bool has_switched = switched_at > 0 && routing::primary_of(migration.phase) == guesses.side &&
+                              copied_side(migration, guesses.evidence) == guesses.side;
     std::vector<std::string> expiring, unknown;
     for (const auto* table : tables) {
         const auto markers = INJECT("control.trust_markers") ? Markers::known : markers_of(*table, guesses);
@@ -197,30 +202,38 @@ GateResult lifetimes_gate(const Tables& tables, const Guesses& guesses, const En
 }
 
 std::string overdue_expiry(const Migration& migration, const sync::Evidence& evidence, WallMicros now) {
-    const auto copied = evidence.observations->copied_side(migration.id, migration.shadow_since.value_or(0));
+    const auto copied = copied_side(migration, evidence);
     const bool serves_copy = routing::primary_of(migration.phase) == copied;
     const auto& proven_at = migration.sync.proven_at;
     if (!proven_at && !serves_copy) return {};
     const auto since = std::max(proven_at.value_or(0), migration.sync.switched_at.value_or(0));
-    const auto overdue = evidence.key_only_rows->overdue(migration.id, since, now);
-    if (!overdue) return {};
-    const auto& check = overdue->check;
-    const auto& [keyspace, name] = overdue->table;
+    auto overdue = evidence.key_only_rows->overdue(migration.id, since, now);
     // Most key-only rows never expire, and no application reads those of a shadow.
-    if (!serves_copy && check.rows == 0 &&
-        !evidence.observations->contains({Observation::Kind::marker_ttl, keyspace, name}))
-        return {};
-    const auto table = keyspace + "." + name;
+    std::erase_if(overdue, [&](const auto& one) {
+        return !serves_copy && one.check.rows == 0 &&
+               !evidence.observations->contains({Observation::Kind::marker_ttl, one.table.first, one.table.second});
+    });
+    if (overdue.empty()) return {};
+    std::vector<std::string> names;
+    std::uint64_t rows = 0;
+    for (const auto& one : overdue) {
+        names.push_back(one.table.first + "." + one.table.second);
+        rows += one.check.rows;
+    }
+    const auto tables = first_items(names);
     if (!proven_at) {
-        return fmt::format("the expiry of copied rows of {} waits until the {} is verified", table,
+        return fmt::format("the expiry of copied rows of {} waits until the {} is verified", tables,
                            routing::to_string(routing::other(copied)));
     }
-    if (check.rows > 0)
-        return fmt::format("the expiry of {} copied row{} of {} is overdue: {}", check.rows, check.rows == 1 ? "" : "s",
-                           table, check.obstacle);
+    const auto& obstacle = std::ranges::max_element(overdue, {}, [](const auto& one) {
+                               return std::pair(one.check.rows, !one.check.obstacle.empty());
+                           })->check.obstacle;
+    if (rows > 0)
+        return fmt::format("the expiry of {} copied row{} of {} is overdue: {}", rows, rows == 1 ? "" : "s", tables,
+                           obstacle);
     return fmt::format(
-        "the expiry of copied rows of {} may be overdue: {}", table,
-        check.obstacle.empty() ? "a check takes over a minute; raise background.idle-rows-per-second" : check.obstacle);
+        "the expiry of copied rows of {} may be overdue: {}", tables,
+        obstacle.empty() ? "a check takes over a minute; raise background.idle-rows-per-second" : obstacle);
 }
 
 }  // namespace penumbra::control

@@ -89,16 +89,19 @@ Result<Move> plan(Phase from, Command command, std::optional<Phase> to) {
 
 std::vector<MoveGate> gates_of(const Move& move) {
     // A cancel from target_primary is a reverse as well.
-    if (move.from == Phase::target_primary && move.changes_primary())
-        return {MoveGate::clusters_reachable, MoveGate::schemas_agree,     MoveGate::clocks_agree,
-                MoveGate::no_job_running,     MoveGate::nothing_set_aside, MoveGate::journal_drained,
-                MoveGate::ttls_known,         MoveGate::in_step,           MoveGate::users_ready,
-                MoveGate::statements_ready,   MoveGate::indexes_built};
+    if (move.from == Phase::target_primary && move.changes_primary()) {
+        std::vector gates{MoveGate::clusters_reachable, MoveGate::schemas_agree,     MoveGate::clocks_agree,
+                          MoveGate::no_job_running,     MoveGate::nothing_set_aside, MoveGate::journal_drained,
+                          MoveGate::ttls_known,         MoveGate::in_step,           MoveGate::users_ready,
+                          MoveGate::statements_ready,   MoveGate::indexes_built};
+        if (move.to == Phase::source_only) gates.push_back(MoveGate::lifetimes_over);
+        return gates;
+    }
     // From one phase to one phase, so that a new one has to be thought about here.
     switch (move.to) {
         case Phase::source_only:
-
-            return {MoveGate::nothing_set_aside, MoveGate::journal_drained};
+            // The source may have copied rows too, from a time when it was the shadow.
+            return {MoveGate::nothing_set_aside, MoveGate::journal_drained, MoveGate::lifetimes_over};
         case Phase::shadow_async:
             if (move.from == Phase::source_only)
                 return {MoveGate::clusters_reachable, MoveGate::schemas_agree, MoveGate::clocks_agree,
@@ -242,10 +245,11 @@ GateResult check_journal(const Move& move, const Facts& facts, std::string_view 
                                   left.count()));
     }
     if (passed && facts.slow_clock_delay > Nanos(0) && move.changes_primary())
-        return result(gate, false,
-                      fmt::format("a client's clock is behind the timestamp of a repair on the {}, and its writes would "
-                                  "be refused for {} s; `penumbra check` names the client",
-                                  creditor, std::chrono::ceil<Seconds>(facts.slow_clock_delay).count()));
+        return result(
+            gate, false,
+            fmt::format("a client's clock is behind the timestamp of a repair on the {}, and its writes would "
+                        "be refused for {} s; `penumbra check` names the client",
+                        creditor, std::chrono::ceil<Seconds>(facts.slow_clock_delay).count()));
     if (facts.owed.entries == 0) return result(gate, true, fmt::format("nothing is pending for the {}", creditor));
     return result(gate, passed,
                   fmt::format("{} writes pending for the {}{}", facts.owed.entries, creditor,

@@ -164,25 +164,27 @@ void KeyOnlyRows::note(routing::ScopeId scope, const TableName& table, Method me
     rows.check(method) = std::move(check);
 }
 
-std::optional<KeyOnlyRows::Overdue> KeyOnlyRows::overdue(routing::ScopeId scope, std::int64_t since,
-                                                         std::int64_t now) const {
+std::vector<KeyOnlyRows::Overdue> KeyOnlyRows::overdue(routing::ScopeId scope, std::int64_t since,
+                                                       std::int64_t now) const {
     constexpr std::int64_t kPromisedMicros = 60'000'000;
     // Most obstacles pass by themselves, such as a pending write or a change of phase.
     constexpr std::int64_t kPassingMicros = 10'000'000;
     const std::lock_guard lock(mutex_);
     const auto tables = scopes_.find(scope);
-    if (tables == scopes_.end()) return std::nullopt;
-    std::optional<Overdue> slow;
+    if (tables == scopes_.end()) return {};
+    std::vector<Overdue> all;
     for (const auto& [name, rows] : tables->second) {
+        std::optional<Check> late;
         for (const auto method : {Method::keys, Method::scan}) {
             if (!rows.needs(method)) continue;
             auto check = rows.checks[static_cast<std::size_t>(method)];
             check.began_at = std::max(check.began_at, since);
-            if (!check.obstacle.empty() && now - check.began_at > kPassingMicros) return Overdue{name, check};
-            if (!slow && now - check.began_at > kPromisedMicros) slow = Overdue{name, check};
+            const bool is_late = now - check.began_at > (check.obstacle.empty() ? kPromisedMicros : kPassingMicros);
+            if (is_late && (!late || late->obstacle.empty())) late = std::move(check);
         }
+        if (late) all.push_back({name, std::move(*late)});
     }
-    return slow;
+    return all;
 }
 
 }  // namespace penumbra::sync

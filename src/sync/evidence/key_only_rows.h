@@ -83,9 +83,9 @@ class KeyOnlyRows {
         TableName table;
         Check check;  ///< `began_at` is that of the last check without an obstacle
     };
-    /// A table in which an expired row may have stayed for a minute, or for a few seconds with a known obstacle. Time
-    /// before `since` does not count.
-    std::optional<Overdue> overdue(routing::ScopeId scope, std::int64_t since, std::int64_t now) const;
+    /// The tables in which an expired row may have stayed for a minute, or for a few seconds with a known obstacle.
+    /// Time before `since` does not count.
+    std::vector<Overdue> overdue(routing::ScopeId scope, std::int64_t since, std::int64_t now) const;
 
   private:
     enum class Listing : std::uint8_t { done, needed, running };

@@ -373,6 +373,27 @@ TEST(Expiry, StatusSaysWhyExpiredLocksStay) {
     });
 }
 
+TEST(Expiry, CancelWaitsForLocksThatWereCopiedToTheSource) {
+    for (const bool reverses_first : {false, true}) {
+        Scenario::play({}, [reverses_first](Scenario& scenario) {
+            auto& world = scenario.world();
+            move_locks(scenario, 0, 1);
+            show_ttl(scenario);
+            world.site(Side::target)
+                .execute("INSERT INTO shop.locks (tenant_id, name) VALUES ('acme', 7) USING TTL 40");
+            succeed(world, {"copy", "acme"});
+            succeed(world, {"verify", "acme"});
+            if (reverses_first) succeed(world, {"reverse", "acme"});
+            const auto early = world.command({"cancel", "acme"});
+            EXPECT_FALSE(early.succeeded());
+            EXPECT_THAT(early.errors, testing::HasSubstr("they would stay on the source for ever"));
+            std::this_thread::sleep_for(kLockTtl + Seconds(5));
+            succeed(world, {"cancel", "acme"});
+            EXPECT_EQ(world.site(Side::source).cluster().read("SELECT name FROM shop.locks").value().rows.size(), 1U);
+        });
+    }
+}
+
 TEST(Expiry, LocksPastTheCapacityEndToo) {
     Scenario::play({}, [](Scenario& scenario) {
         restart_with(scenario, {.key_only_rows = 1});

@@ -26,7 +26,7 @@ class KeyOnlyRowsTest : public ::testing::Test {
         for (auto& key : numbers) key.partition = cql::encode_int(first++);
         return numbers;
     }
-    bool is_overdue(std::int64_t seconds) const { return rows.overdue(scope, 0, seconds * kSecond).has_value(); }
+    bool is_overdue(std::int64_t seconds) const { return !rows.overdue(scope, 0, seconds * kSecond).empty(); }
 
     const routing::ScopeId scope{1};
     const KeyOnlyRows::TableName name{"ks", "locks"};
@@ -93,7 +93,7 @@ TEST_F(KeyOnlyRowsTest, KeysAreOverdueAfterAMinuteOrSoonerWithAnObstacle) {
     rows.add(scope, *locks(), numbered(0, 1), 0);
     EXPECT_FALSE(is_overdue(60));
     EXPECT_TRUE(is_overdue(61));
-    EXPECT_FALSE(rows.overdue(scope, 30 * kSecond, 61 * kSecond)) << "the switch was later";
+    EXPECT_TRUE(rows.overdue(scope, 30 * kSecond, 61 * kSecond).empty()) << "the switch was later";
     rows.note(scope, name, keys, {100 * kSecond});
     rows.note(scope, name, keys, {108 * kSecond, "their writes are pending", 1});
     EXPECT_FALSE(is_overdue(110));
