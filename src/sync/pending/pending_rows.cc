@@ -115,7 +115,7 @@ Drift PendingRows::drift_of(routing::Side shadow, routing::ScopeId scope, const 
         const bool counts = item.due <= now || (!item.is_range() && !item.terms.is_unawaited);
         if (counts && (item.rows.empty() || names_row(item, row)) && is_pending(item)) {
             drift = std::max(drift, item.footprint.narrow(drift_of_item(item), columns, wall));
-            if (item.is_range() && !item.rows.front().range) drift = std::max(drift, of_table);
+            if (item.is_range() && !item.rows.front().range && of_table == Drift::counter_ahead) drift = of_table;
             if (timed_out_as_primary(item, shadow) && (item.footprint.written & columns) != 0)
                 drift = Drift::counter_ahead;
         }

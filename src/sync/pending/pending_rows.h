@@ -31,7 +31,8 @@ class PendingRows {
     void set_resynced(journal::EntryId statement, bool is_so);
     const Notifier& resynced_changed() const { return resynced_changed_; }
     /// How far one of these columns may differ because of the row's entries and follow-ups. A spilled entry counts for
-    /// every row. It explains `of_table`, and so does a resync of the whole table.
+    /// every row. It explains `of_table`, which is Drift::counter_ahead if a statement has emptied the table. A resync
+    /// of the whole table then explains that too.
     Drift drift_of(routing::Side shadow, routing::ScopeId scope, const Rows& row, ColumnSet columns, Drift of_table);
     /// Whether a follow-up will resync the row. `shadow` is the cluster that was the shadow when the write timed out.
     bool has_follow_up(routing::Side shadow, routing::ScopeId scope, const Rows& row);

@@ -4,7 +4,9 @@
 #include <iterator>
 #include <utility>
 
+#include "base/inject.h"
 #include "runtime/shard.h"
+#include "sync/pending/head.h"
 
 namespace penumbra::sync {
 
@@ -35,7 +37,9 @@ void RangeOrders::order_anew(std::uint8_t stream, routing::ScopeId scope, std::s
         const std::lock_guard lock(mutex_);
         tables_[key];
     }
-    write(key, {}, std::move(durable));
+    Bytes head;
+    if (!INJECT("sync.explain_loss_by_new_table")) Footprint{kAllColumns, 0, false}.append_to(head);
+    write(key, {}, std::move(durable), std::move(head));
 }
 
 bool RangeOrders::slices_fit(const Table& table) const {
@@ -43,10 +47,10 @@ bool RangeOrders::slices_fit(const Table& table) const {
     return !whole_instead && table.slices.size() < kMostSlices && journal_.bytes_on_disk() < slices_until_;
 }
 
-void RangeOrders::write(const TableKey& key, Slice slice, UniqueFunction<void(Status)> own) {
+void RangeOrders::write(const TableKey& key, Slice slice, UniqueFunction<void(Status)> own, Bytes head) {
     OwedResync order{key.keyspace, key.table, {}};
     if (slice) order.range = range_of(*slice);
-    Bytes payload;
+    auto payload = std::move(head);
     encode_owed_resync(order, payload);
     // Under the lock, so that nothing is appended once stop() has returned; the answer never comes inside the call.
     const std::lock_guard lock(mutex_);

@@ -46,7 +46,7 @@ class RangeOrders {
                std::optional<RingSlice> slice, UniqueFunction<void(Status)> durable);
     /// As order() for the whole table, by an order that is younger than everything that was appended before this call
     /// and that lasts as long as that does: for TRUNCATE, behind which nothing older may be replayed without being made
-    /// good.
+    /// good. The order stands for no write, so it explains no value that only the shadow has (Footprint).
     void order_anew(std::uint8_t stream, routing::ScopeId scope, std::string_view keyspace, std::string_view table,
                     UniqueFunction<void(Status)> durable);
     /// A resync of this range begins, so its order stands for no later write.
@@ -112,7 +112,7 @@ class RangeOrders {
 
     bool slices_fit(const Table& table) const;
     /// `own`: whoever waits for this very order, if anybody does.
-    void write(const TableKey& key, Slice slice, UniqueFunction<void(Status)> own = {});
+    void write(const TableKey& key, Slice slice, UniqueFunction<void(Status)> own = {}, Bytes head = {});
     void written(const TableKey& key, Slice slice, Result<journal::EntryId> entry);
     Written slice_written(Table& table, RingSlice slice, const Result<journal::EntryId>& entry);
     Written whole_written(Table& table, const Result<journal::EntryId>& entry);

@@ -42,7 +42,6 @@ class Standby {
                     fmt::format("CREATE TABLE shop.{}, tenant_id text, id int, PRIMARY KEY (tenant_id, id))", table));
         }
         succeed(world_, {"schema", "copy"});
-        std::this_thread::sleep_for(Seconds(10));  // Penumbra resyncs a table that appears during a migration.
         scenario.begin("acme", Phase::shadow_sync);
         for (int id = 1; id <= 5; ++id) write({update("feeds", "n = 1, tags = {1, 2}, events = [1]", id)});
         write({update("clicks", "n = n + 5", 1)});
@@ -156,6 +155,20 @@ TEST(LostWrites, ACancelWaitsForTheChoice) {
         EXPECT_THAT(refused.output + refused.errors, HasSubstr("penumbra failover acme --to target"));
         standby.run("other_command");
         succeed(scenario.world(), {"cancel", "acme"});
+    });
+}
+
+TEST(LostWrites, TheResyncOfANewTableDoesNotExplainThem) {
+    Scenario::play({}, [](Scenario& scenario) {
+        Standby standby(scenario);
+        standby.write({"CREATE TABLE shop.fresh (n int, tenant_id text, id int, PRIMARY KEY (tenant_id, id))",
+                       update("fresh", "n = 1", 1)});
+        standby.restart(Side::source, Seconds(10));
+        standby.await_choice();
+        standby.run("next_command");
+        standby.await("sync", "in_step");
+        for (const auto side : routing::kSides)
+            EXPECT_EQ(scenario.world().site(side).cluster().read("SELECT n FROM shop.fresh").value().print(), "(1)");
     });
 }
 
