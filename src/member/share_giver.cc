@@ -4,10 +4,9 @@
 #include <array>
 #include <utility>
 
-#include <boost/algorithm/string/predicate.hpp>
-
 #include "base/inject.h"
 #include "proxy/mirror/write_reports.h"
+#include "schema/default_ttl_changes.h"
 
 namespace penumbra::member {
 
@@ -29,8 +28,7 @@ constexpr Nanos kTableLinger = Seconds(2);
 bool has_pending_default_ttl(const schema::OwedSchema& owed) {
     return std::ranges::any_of(routing::kSides, [&owed](routing::Side side) {
         return std::ranges::any_of(owed.list(side), [](const schema::OwedSchemaChange& change) {
-            return change.state != schema::OwedSchemaChange::State::refused &&
-                   boost::algorithm::icontains(change.statement, "default_time_to_live");
+            return change.state != schema::OwedSchemaChange::State::refused && schema::changes_default_ttl(change);
         });
     });
 }

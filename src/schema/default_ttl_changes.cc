@@ -9,6 +9,10 @@
 
 namespace penumbra::schema {
 
+bool changes_default_ttl(const OwedSchemaChange& change) {
+    return boost::algorithm::icontains(change.statement, "default_time_to_live");
+}
+
 DefaultTtlChanges::State DefaultTtlChanges::of(routing::Side to, std::string_view keyspace, std::string_view table) {
     if (owed_.version() != version_) [[unlikely]]
         reload();
@@ -27,9 +31,7 @@ void DefaultTtlChanges::reload() {
     changes_.clear();
     for (const auto side : routing::kSides) {
         for (const auto& change : owed_.list(side)) {
-            if (change.state == OwedSchemaChange::State::refused ||
-                !boost::algorithm::icontains(change.statement, "default_time_to_live"))
-                continue;
+            if (change.state == OwedSchemaChange::State::refused || !changes_default_ttl(change)) continue;
             changes_.push_back({side, object_of(cql::parse(change.statement), change.keyspace),
                                 change.in_flight ? State::in_flight : State::pending});
         }

@@ -8,6 +8,8 @@
 
 namespace penumbra::schema {
 
+bool changes_default_ttl(const OwedSchemaChange& change);
+
 /// Tells which tables are about to get another default TTL. Each shard has its own copy of that list, so a write takes
 /// the lock of the OwedSchema only if it is the first one after a change.
 class DefaultTtlChanges {

@@ -16,6 +16,7 @@
 #include "proxy/ddl/authorization.h"
 #include "proxy/ddl/key_change.h"
 #include "proxy/ddl/role_change.h"
+#include "proxy/ddl/truncate.h"
 #include "proxy/shard/shard_services.h"
 #include "schema/schema_agreement.h"
 #include "schema/schema_there.h"
@@ -337,6 +338,28 @@ Task<void> resync_successor(const Work* work) {
                             {kv("table", keyspace + "." + name), kv("error", stored.error().what)});
 }
 
+/// A write that is in flight could get the former default TTL on one cluster, and the new one on the other. Later
+/// writes know of the change.
+Task<void> await_earlier_writes(const Work* work) {
+    const auto& [keyspace, name] = work->subject;
+    const auto table = std::make_shared<const sync::Place>(keyspace, name);
+    const auto by = Deadline::in(Shard::here().clock(), work->shard->options().request_timeout / 4);
+    std::vector<Task<Status>> waits;
+    for (const auto& [scope, phase] : work->shard->router()->table(keyspace, name).all()) {
+        if (routing::is_shadowed(phase)) waits.push_back(work->context().live->settle(scope, table, by));
+    }
+    const auto ended = co_await when_all(std::move(waits));
+    bool has_none = std::ranges::all_of(ended, &Status::has_value);
+    // A write that went to a second node may have ended without its first copy.
+    for (const auto side : routing::kSides) {
+        const bool is_quiet = co_await await_abandoned_writes(work->shard, side, by);
+        has_none = has_none && is_quiet;
+    }
+    if (has_none) co_return;
+    work->shard->log().warn("a default TTL changes while earlier writes are in flight; verify the table",
+                            {kv("table", keyspace + "." + name)});
+}
+
 /// Gives the other cluster a change that the primary has, or leaves it pending. Returns the client's error if that
 /// cluster refuses it and is an authority of the subject.
 Task<std::optional<Bytes>> Work::follow(const Work* work, sync::Acceptance accepted, schema::OwedSchemaChange change) {
@@ -493,6 +516,8 @@ Task<void> change_schema(ShardServices* shard, ClientPtr client, std::int16_t st
     if (is_stored) change = co_await owed.begin(std::move(change));
     // The next leader must finish it before a client creates the table or the column again.
     if (shard->fleet() && is_stored && change.is_unconfirmed_drop()) co_await Work::publish_pending(&work);
+    if (is_stored && schema::changes_default_ttl(change) && !INJECT("proxy.overtake_write_with_default_ttl"))
+        co_await await_earlier_writes(&work);
     if (!in_passing) reply = co_await work.ask();
     if (const auto accepted = sync::Acceptance::of(*reply)) {
         // A DROP with IF EXISTS also succeeds without a change. One that was asked in passing is older than `change`.

@@ -25,16 +25,6 @@ Task<Result<Bytes>> repeat_truncate(sync::Acceptance /*by_primary*/, cluster::Se
     return session->send(std::move(frame), std::move(keyspace), by);
 }
 
-/// Returns false if the cluster may still apply the copy of a write that any proxy has abandoned.
-Task<bool> await_abandoned_writes(ShardServices* shard, routing::Side side, Deadline by) {
-    auto& context = shard->context();
-    const bool has_none = co_await context.abandoned_writes->await_all(side, &context.cluster(side), by);
-    if (!has_none || !context.await_abandoned_writes) co_return has_none;
-    auto asking = context.await_abandoned_writes(side);
-    const bool others_have_none = co_await std::move(asking);
-    co_return others_have_none;
-}
-
 /// The client's error if the TRUNCATE must not run. It requires every node of an authority, so it loses nothing by
 /// waiting for those that have a write from before it.
 Task<std::optional<Bytes>> refusal_for_late_writes(ShardServices* shard, cql::ProtocolVersion version,
@@ -74,6 +64,15 @@ Task<void> follow_up_late_writes(ShardServices* shard, PlanPtr plan, const Scope
 }
 
 }  // namespace
+
+Task<bool> await_abandoned_writes(ShardServices* shard, routing::Side side, Deadline by) {
+    auto& context = shard->context();
+    const bool has_none = co_await context.abandoned_writes->await_all(side, &context.cluster(side), by);
+    if (!has_none || !context.await_abandoned_writes) co_return has_none;
+    auto asking = context.await_abandoned_writes(side);
+    const bool others_have_none = co_await std::move(asking);
+    co_return others_have_none;
+}
 
 Task<void> truncate(ShardServices* shard, ClientPtr client, std::int16_t stream, std::string text, std::string keyspace,
                     cluster::Traced traced) {

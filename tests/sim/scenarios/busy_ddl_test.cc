@@ -210,7 +210,6 @@ TEST(BusyDdl, ACopiedRowEndsWithItsLastColumn) {
             client.execute({create_busy("v int, n int")}).value();
             client.execute({"UPDATE shop.busy SET v = 7 WHERE tenant_id = 'acme' AND id = 1"}).value();
             client.execute({"INSERT INTO shop.busy (tenant_id, id, v) VALUES ('acme', 2, 7)"}).value();
-            std::this_thread::sleep_for(Seconds(10));  // Penumbra resyncs a table that appears during a migration.
             scenario.begin("acme", phase);
             succeed(scenario.world(), {"verify", "acme"});
             std::this_thread::sleep_for(Seconds(10));
@@ -233,6 +232,25 @@ TEST(BusyDdl, ACounterTableIsReplaced) {
 
 TEST(BusyDdl, ACounterTableReplacesAPlainOne) {
     play_everywhere({"v int", {"DROP TABLE shop.busy", create_busy("v counter")}, "v = v + 7", "7", true});
+}
+
+TEST(BusyDdl, ANewDefaultTtlOvertakesNoWriteThatHasStalled) {
+    const Change change{"v int", {"ALTER TABLE shop.busy WITH default_time_to_live = 86400"}, "v = 7", "7"};
+    for (std::size_t node = 0; node < 3; ++node) {
+        SCOPED_TRACE(node);
+        Scenario::play({"replicas"}, [&](Scenario& scenario) {
+            BusyChange busy(scenario, change);
+            busy.prepare(Phase::shadow_sync, Side::target);
+            busy.write_across_change([&] {
+                auto& shadow = scenario.world().site(Side::target);
+                shadow.freeze(node);
+                std::this_thread::sleep_for(Millis(600));
+                shadow.start();
+            });
+            busy.expect_acknowledged_rows();
+            busy.expect_equal_clusters();
+        });
+    }
 }
 
 TEST(BusyDdl, TheDefaultTtlChanges) {
