@@ -164,14 +164,9 @@ bool refuse_unknown_table(ShardServices& shard, const ClientRequest& request, bo
     // Such a table is new and empty, or one of a server's virtual tables.
     if ((is_schema_current && !request.is_write()) || INJECT("proxy.use_unknown_table")) return false;
 
-    const auto is_harmless = [&](const PlanPart& part) {
-        const bool is_known = router.schema() && router.schema()->table(part.keyspace, part.table) != nullptr &&
-                              !router.is_unknown_on_primary(part.keyspace, part.table);
-        return is_known || is_outside_migrations(shard, part);
-    };
-    const auto found = std::ranges::find_if(request.pieces, [&](const Piece& one) {
-        return one.plan->unknown_table && !std::ranges::all_of(one.plan->parts, is_harmless);
-    });
+    const auto may_move = [&](const PlanPart& part) { return part.is_unknown && !is_outside_migrations(shard, part); };
+    const auto found = std::ranges::find_if(
+        request.pieces, [&](const Piece& one) { return std::ranges::any_of(one.plan->parts, may_move); });
     if (found == request.pieces.end()) return false;
 
     const auto& piece = *found;

@@ -169,10 +169,10 @@ void add_part(const Statement& statement, const ValueFinder& finder, std::string
         // What servers call a marker there differs by version.
         for (const auto& json : times.json) plan.json.push_back({finder.marker(*json.marker, {}), json.row_of});
     }
-    if (table == nullptr) {
-        plan.unknown_table |= !routing::is_system_keyspace(part.keyspace);
-    } else {
-        plan.unknown_table |= plan.router->is_unknown_on_primary(part.keyspace, part.table);
+    part.is_unknown = table != nullptr ? plan.router->is_unknown_on_primary(part.keyspace, part.table)
+                                       : !routing::is_system_keyspace(part.keyspace);
+    plan.unknown_table |= part.is_unknown;
+    if (table != nullptr) {
         plan.is_counter |= table->is_counter;
         if (part.routes->depends_on_tenant()) {
             part.tenant = finder.column(statement, *part.routes->tenant_column());

@@ -98,6 +98,7 @@ struct PlanPart {
     std::uint64_t shape = 0;                          ///< see shape_hash()
     std::vector<std::string> restricted;              ///< the columns that a SELECT searches by; empty without closures
     bool deletes_rows = false;                        ///< a DELETE that names no columns
+    bool is_unknown = false;                          ///< see Plan::unknown_table
     std::shared_ptr<const JsonStatics> json_statics;  ///< null for most
     std::shared_ptr<const CellRemoval> cell_removal;  ///< null for most
     ElementChange element_change = ElementChange::none;
