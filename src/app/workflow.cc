@@ -191,6 +191,7 @@ Task<Status> Workflow::start() {
         return fleet_ ? fleet_->announce_pending() : with_.write_keeper->await_announcement();
     };
     surroundings.forget_schema = [this](routing::Side side) { return schema_keeper_->forget(side); };
+    surroundings.note_new_tables = [this] { return note_new_tables(); };
     surroundings.copy_schema = [this](routing::Side to) { return copy_schema(to); };
     surroundings.alter_schema = [this](routing::Side side, std::string statement) {
         return alter_schema(side, std::move(statement));
@@ -226,6 +227,10 @@ Task<Status> Workflow::start() {
     auto loaded = co_await coordinator_->start();
     is_running_ = loaded.has_value();
     co_return loaded;
+}
+
+Task<void> Workflow::note_new_tables() {
+    if (schema_keeper_) co_await schema_keeper_->look_now();
 }
 
 Task<Status> Workflow::start_upkeep() {

@@ -112,6 +112,7 @@ class Workflow {
     Task<Unit> stop_replay();
     control::MakeMover movers();
     /// See control::Surroundings.
+    Task<void> note_new_tables();
     Task<Result<std::vector<std::string>>> copy_schema(routing::Side to);
     Task<Status> alter_schema(routing::Side side, std::string statement);
     /// What no comparison of the schemas shows, a sentence each.

@@ -104,6 +104,10 @@ Task<void> SchemaKeeper::stop() {
     co_await gate_.drained();
 }
 
+Task<void> SchemaKeeper::look_now() {
+    co_await watch();  // After a failure, run() still finds the change.
+}
+
 Task<void> SchemaKeeper::forget(Side side) {
     const auto changes = context_.owed_schema->list(side);
     for (const auto& change : changes) co_await context_.owed_schema->settle(change.id);

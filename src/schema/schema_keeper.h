@@ -54,6 +54,8 @@ class SchemaKeeper {
     Task<void> stop();
     /// A cluster's schema was loaded.
     void look() { wake_.notify(); }
+    /// Looks at the tables without the usual delay. The caller has the schema turn.
+    Task<void> look_now();
     /// The cluster is gone or rebuilt: drops its pending changes and what was seen of its tables.
     Task<void> forget(routing::Side side);
 

@@ -182,6 +182,11 @@ Task<Status> FencedChange::carry_out(ScopeId scope, Move move, bool force, Switc
         if (!schema_turn && surroundings_.others) surroundings_.others->withdraw(scope);
         if (!schema_turn)
             co_return fail(Errc::timeout, "a schema change did not finish in time; nothing changed, so try again");
+        // The copy covers a table that has just been created. A later look would resync it as well.
+        if (surroundings_.note_new_tables && !INJECT("control.resync_table_of_copy")) {
+            auto noting = surroundings_.note_new_tables();
+            co_await std::move(noting);
+        }
     }
     auto held = co_await hold_and_drain(scope, move, force, drain);
     if (held && move.changes_primary() && !force) {

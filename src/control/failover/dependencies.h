@@ -38,6 +38,8 @@ struct Surroundings {
         promote = {};
     /// Drops the schema changes that are pending for a cluster.
     std::function<Task<void>(routing::Side)> forget_schema = {};
+    /// Orders the resyncs for tables that have just appeared or changed. The caller has the schema turn. May be empty.
+    std::function<Task<void>()> note_new_tables = {};
     /// Gives a cluster the schema of the other one, and returns what is left to do by hand.
     std::function<Task<Result<std::vector<std::string>>>(routing::Side to)> copy_schema = {};
     /// For each router. May be empty.

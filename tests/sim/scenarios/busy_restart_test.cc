@@ -19,7 +19,6 @@ TEST(BusyRestart, KeepsTheProof) {
             .execute("CREATE TABLE shop.feeds (events list<int>, tenant_id text, id int, PRIMARY KEY (tenant_id, id))")
             .value();
         succeed(world, {"schema", "copy"});
-        std::this_thread::sleep_for(Seconds(10));  // Penumbra resyncs a table that appears during a migration.
         scenario.begin("acme", routing::Phase::shadow_sync);
         succeed(world, {"verify", "acme"});
 

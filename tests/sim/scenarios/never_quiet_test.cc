@@ -47,7 +47,6 @@ class BusyTenant {
                 "id)))")
             .value();
         succeed(world_, {"schema", "copy"});
-        std::this_thread::sleep_for(Seconds(10));  // Penumbra resyncs a table that appears during a migration.
         if (!is_migrated) return;
         scenario.begin("acme", Phase::shadow_sync);
         succeed(world_, {"verify", "acme"});
