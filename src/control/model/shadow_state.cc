@@ -181,10 +181,10 @@ class Transition {
                .is_of_replicas = true});
     }
 
-    /// Samples find empty replicas, but they skip a table that is wholly in doubt. A first verify is exempt, because
-    /// workers take no verify at ALL. The samples after it find any copied row that a replica lacks.
+    /// Samples find empty replicas, but they skip a table that is wholly in doubt. The verify of a first copy is
+    /// exempt, because workers take no verify at ALL. The samples after it find a replica that lacks the copied rows.
     void operator()(const event::ShadowRingChanged& /*change*/) {
-        if (!sync_.full_verify) return;
+        if (!sync_.full_verify && copy_.state != CopyState::none) return;
         sync_.doubts.update([](Doubt& one) { one.is_of_replicas |= has_whole_table(one.rows); });
     }
 
