@@ -57,6 +57,11 @@ ResultSet rows_of(const ResultSet& result, const Partition& partition) {
     return part;
 }
 
+void note_refusal(Application& application, const Partition& partition, std::optional<int> row) {
+    auto& rows = application.with_refused_writes[&partition];
+    if (row) rows.insert(*row);
+}
+
 }  // namespace
 
 Request Session::request_of(std::string text, std::vector<std::string> values, Dice& dice) const {
@@ -209,6 +214,7 @@ bool Session::write(Partition& partition, Mutation mutation, Dice& dice) {
     const auto request = request_of(mutation.text + mutation.condition, partition.key(), dice);
     const bool is_conditional = !mutation.condition.empty();
     const bool is_refusable = mutation.is_backdated && application_.cleaned.contains(&partition);
+    const auto row = mutation.row;
     begin_write(partition, std::move(mutation), request);
     const auto result = execute(request, {&partition}, is_refusable ? MayFail::yes : MayFail::no);
     const auto line = fmt::format("{} -> {}", request.inlined(), answer_of(result));
@@ -216,7 +222,7 @@ bool Session::write(Partition& partition, Mutation mutation, Dice& dice) {
     if (result && is_conditional && !partition.may_answer(result.value().applied()))
         application_.suspicions.push_back({{"wrong_condition", line, partition.name()}, {&partition}});
     partition.end(outcome_of(result));
-    if (!result && had_no_effect(result.error())) application_.with_refused_writes.insert(&partition);
+    if (!result && had_no_effect(result.error())) note_refusal(application_, partition, row);
     if (result) application_.history.count("writes acknowledged");
     return result.has_value();
 }
@@ -238,13 +244,13 @@ void Session::write_batch(Partition& first, Dice& dice) {
     const bool is_frame = application_.features.has(Feature::batch_frames) && dice.percent(70);
     for (auto& [partition, mutation] : writes) {
         if (is_frame) request.children.push_back({mutation.text, partition->key(), dice.percent(60)});
-        begin_write(*partition, std::move(mutation), request);
+        begin_write(*partition, mutation, request);
     }
     const auto result = execute(request, {&first, &second}, MayFail::no);
-    for (auto* partition : {&first, &second}) {
+    for (const auto& [partition, mutation] : writes) {
         application_.history.note(fmt::format("{} -> {}", request.inlined(), answer_of(result)), partition->name());
         partition->end(outcome_of(result));
-        if (!result && had_no_effect(result.error())) application_.with_refused_writes.insert(partition);
+        if (!result && had_no_effect(result.error())) note_refusal(application_, *partition, mutation.row);
     }
 }
 

@@ -81,7 +81,8 @@ struct Application {
     std::set<const Partition*> with_future_cells = {};
     std::set<const Partition*> with_truncated_future_cells = {};
     /// A write of these was refused. A shadow may have applied it, so the undo log may have its values.
-    std::set<const Partition*> with_refused_writes = {};
+    /// Each has the rows that such writes name.
+    std::map<const Partition*, std::set<int>> with_refused_writes = {};
     bool has_unanswered_rename = false;
 };
 

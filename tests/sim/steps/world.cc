@@ -292,8 +292,11 @@ bool World::excuse_writes_at_risk() {
             excuse_gap(*partition, is_gap ? "listed_gap" : "listed_at_risk");
             // The survivor keeps a listed write that the lost cluster has refused. That row is no lost deletion.
             const auto copy = only_copies.find(partition);
-            if (is_gap || copy == only_copies.end() || !application.with_refused_writes.contains(partition)) continue;
-            std::erase_if(copy->second.deleted_rows, [&](int row) { return key.ends_with(fmt::format("id={}", row)); });
+            const auto refused = application.with_refused_writes.find(partition);
+            if (is_gap || copy == only_copies.end() || refused == application.with_refused_writes.end()) continue;
+            for (const auto row : refused->second) {
+                if (key.ends_with(fmt::format("id={}", row))) copy->second.deleted_rows.erase(row);
+            }
         }
     }
     return true;
