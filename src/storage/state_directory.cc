@@ -59,6 +59,32 @@ Result<std::string> run_name(int lock, const std::filesystem::path& path) {
     return fmt::format("{:x}-{:x}-{}.{}", status.st_dev, status.st_ino, status.st_ctim.tv_sec, status.st_ctim.tv_nsec);
 }
 
+/// The lock file has the owner's process id. After skip_run(), a space and the inherited run follow.
+std::string lock_text(int lock) {
+    std::array<char, 128> text{};
+    const auto got = ::pread(lock, text.data(), text.size(), 0);
+    return {text.data(), static_cast<std::size_t>(std::max<ssize_t>(got, 0))};
+}
+
+Status write_lock(int lock, const std::filesystem::path& path, std::string_view text) {
+    if (::ftruncate(lock, 0) == 0 && ::pwrite(lock, text.data(), text.size(), 0) >= 0) return ok();
+    return fail(system_error("write", path.string(), errno));
+}
+
+Result<std::string> last_run(int lock, const std::filesystem::path& path) {
+    TRY(auto run, run_name(lock, path));
+    const auto text = lock_text(lock);
+    const auto space = text.find(' ');
+    if (space == std::string::npos) return run;
+    auto inherited = text.substr(space + 1);
+    // A copy of the directory has that text in another file.
+    const auto inode_of = [](const std::string& name) {
+        const auto rest = without_device(name);
+        return rest.substr(0, rest.find('-'));
+    };
+    return inode_of(inherited) == inode_of(run) ? inherited : run;
+}
+
 }  // namespace
 
 std::string without_device(const std::string& run) {
@@ -77,20 +103,22 @@ Result<std::unique_ptr<StateDirectory>> StateDirectory::open(const std::filesyst
     }
     std::unique_ptr<StateDirectory> made(new StateDirectory(directory, lock));
     if (::flock(lock, LOCK_EX | LOCK_NB) != 0) {
-        std::array<char, 32> pid{};
-        const auto got = ::pread(lock, pid.data(), pid.size() - 1, 0);
+        const auto text = lock_text(lock);
+        const auto pid = text.substr(0, text.find(' '));
         return fail(
             Errc::conflict,
             fmt::format(
                 "state directory {} is in use by another penumbra{}. Stop it, or set --state to another directory",
-                directory.string(), got > 0 ? fmt::format(" (process {})", pid.data()) : ""));
+                directory.string(), pid.empty() ? "" : fmt::format(" (process {})", pid)));
     }
-    TRY(made->previous_run_, run_name(lock, path));
-    const auto pid = std::to_string(::getpid());
-    if (::ftruncate(lock, 0) != 0 || ::pwrite(lock, pid.data(), pid.size(), 0) < 0)
-        return fail(system_error("write", path.string(), errno));
+    TRY(made->previous_run_, last_run(lock, path));
+    TRY(write_lock(lock, path, std::to_string(::getpid())));
     TRY(made->run_, run_name(lock, path));
     return made;
+}
+
+Status StateDirectory::skip_run() {
+    return write_lock(lock_, path_ / "lock", fmt::format("{} {}", ::getpid(), previous_run_));
 }
 
 Result<std::string> StateDirectory::id() const {

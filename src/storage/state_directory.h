@@ -24,6 +24,8 @@ class StateDirectory {
     /// Names this process's tenure of the directory, and the one before. A copy of the directory has other names.
     const std::string& run() const { return run_; }
     const std::string& previous_run() const { return previous_run_; }
+    /// Lets the next process inherit previous_run(). Call it last, in a process that has changed nothing.
+    Status skip_run();
     /// True if the state has had another owner since previous_run(), which thus does not know the last writes.
     bool is_outdated() const { return is_outdated_; }
     void mark_outdated() { is_outdated_ = true; }

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "base/inject.h"
 #include "control/model/shadow_state.h"
 #include "control/store/etcd_backend.h"
 #include "control/store/record_rows.h"
@@ -89,29 +90,51 @@ Result<RoutingState> checked_state(const StatePlace& place, const Rows& rows, Op
     return state;
 }
 
+struct Inspected {
+    std::unique_ptr<Backend> backend;
+    EtcdBackend* not_taken = nullptr;  ///< `backend`, if a single process has yet to take it
+    Rows rows = {};
+    RoutingState state = {};
+    bool lacks_journal = false;
+};
+
+/// Reads and checks the state. A leader evicts the owner before it reads. A single process changes nothing in etcd.
+Result<Inspected> inspect_place(const StatePlace& place, const storage::StateDirectory& directory, OpenFor purpose) {
+    const bool leads = place.fleet_directory != nullptr;
+    Inspected seen;
+    if (place.etcd) {
+        TRY(auto remote, EtcdBackend::inspect(*place.etcd, leads ? OwnerRole::leader : OwnerRole::single, &directory));
+        if (leads) {
+            TRY(remote->take());
+        } else {
+            seen.not_taken = remote.get();
+        }
+        seen.backend = std::move(remote);
+    } else {
+        TRY(seen.backend, SqliteBackend::open(directory.path()));
+    }
+    TRY(seen.rows, seen.backend->routing_rows());
+    TRY(seen.state, checked_state(place, seen.rows, purpose));
+    if (seen.not_taken) {
+        TRY(seen.lacks_journal, check_journal(place, seen.state, seen.not_taken->other_journal()));
+    }
+    return seen;
+}
+
 }  // namespace
 
 Result<OpenPlace> open_place(const StatePlace& place, storage::StateDirectory& directory, OpenFor purpose) {
     const bool leads = place.fleet_directory != nullptr;
-    std::unique_ptr<Backend> backend;
-    EtcdBackend* not_taken = nullptr;
-    if (place.etcd) {
-        TRY(auto remote, EtcdBackend::inspect(*place.etcd, leads ? OwnerRole::leader : OwnerRole::single, &directory));
-        // A leader evicts the owner before it reads. A single process changes nothing until its checks have passed.
-        if (leads) {
-            TRY(remote->take());
-        } else {
-            not_taken = remote.get();
+    auto inspected = inspect_place(place, directory, purpose);
+    if (!inspected) {
+        // A supervisor repeats the start until etcd is back. That start still needs the last writes of the last run.
+        if (place.etcd && !leads && !INJECT("control.forget_run_at_failed_start")) {
+            TRY(directory.skip_run());
         }
-        backend = std::move(remote);
-    } else {
-        TRY(backend, SqliteBackend::open(directory.path()));
+        return fail(std::move(inspected).error());
     }
-    TRY(auto rows, backend->routing_rows());
-    TRY(auto state, checked_state(place, rows, purpose));
-    bool lacks_journal = false;
+    auto& [backend, not_taken, rows, state, lacks_journal] = inspected.value();
     if (not_taken) {
-        TRY(lacks_journal, check_journal(place, state, not_taken->other_journal()));
         const auto& last_run = not_taken->last_run();
         if (lacks_journal || (!last_run.empty() && last_run != storage::without_device(directory.previous_run()))) {
             // The directory is as its own last process has left it, so the later one had another journal.

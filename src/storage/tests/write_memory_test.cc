@@ -99,6 +99,14 @@ TEST_F(WriteMemoryDeathTest, ACopyOfTheDirectoryHasNoMemory) {
     EXPECT_TRUE(restart(path_));
 }
 
+TEST_F(WriteMemoryDeathTest, SkippedRunsHandTheMemoryOnButNotToACopy) {
+    EXPECT_EXIT(write_and_crash(), ::testing::ExitedWithCode(0), "");
+    for (int start = 0; start < 2; ++start) EXPECT_TRUE(StateDirectory::open(path_).value()->skip_run());
+    std::filesystem::copy(path_, parent_.path() / "copy");
+    EXPECT_FALSE(restart(parent_.path() / "copy"));
+    EXPECT_EQ(restart(path_), (std::vector{write_of(1, 1), kLargest}));
+}
+
 TEST(WriteMemory, TheCountersOfAnEarlierReleaseAreReadAndRemoved) {
     const testing::TempDirectory parent;
     const auto name = "/penumbra-writes-1-" + StateDirectory::open(parent.path()).value()->run();

@@ -32,7 +32,6 @@ class TwoTables {
                 source.execute(fmt::format("INSERT INTO shop.{} (tenant_id, id, n) VALUES ('acme', {}, 0)", table, id));
         }
         succeed(world_, {"schema", "copy"});
-        std::this_thread::sleep_for(Seconds(10));  // Penumbra resyncs a table that appears during a migration.
         scenario.begin("acme", Phase::shadow_sync);
         std::this_thread::sleep_for(Seconds(90));  // The copy is no recent write any more.
         see_verify();
@@ -117,6 +116,34 @@ TEST(RecentWrites, AKillCostsTheWritesInFlight) {
         tables.interrupt_write([&] { scenario.deployment().kill(scenario.deployment().proxies().front()); });
         scenario.deployment().start_all();
         EXPECT_EQ(tables.await_repair(), 1U);
+    });
+}
+
+TEST(RecentWrites, AStartThatFailsWithoutEtcdCostsNothingMore) {
+    Scenario::play({"etcd_state"}, [](Scenario& scenario) {
+        auto& deployment = scenario.deployment();
+        TwoTables tables(scenario);
+        tables.interrupt_write([&] { deployment.kill(deployment.proxies().front()); });
+        deployment.etcd().process().kill();
+        for (int start = 0; start < 2; ++start) deployment.start_all();
+        deployment.etcd().start();
+        deployment.start_all();
+        EXPECT_EQ(tables.await_repair(), 1U);
+    });
+}
+
+TEST(RecentWrites, ATableFromJustBeforeTheShadowingIsNotResynced) {
+    Scenario::play({}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        std::this_thread::sleep_for(Seconds(1));
+        world.site(Side::source).execute("CREATE TABLE shop.fresh (tenant_id text PRIMARY KEY, n int)");
+        world.site(Side::source).execute("INSERT INTO shop.fresh (tenant_id, n) VALUES ('acme', 1)");
+        succeed(world, {"schema", "copy"});
+        succeed(world, {"migration", "create", "acme", "--tenant", "acme"});
+        succeed(world, {"switch", "acme", "--to", "shadow_async"});
+        std::this_thread::sleep_for(Seconds(10));
+        EXPECT_TRUE(world.site(Side::target).cluster().read("SELECT n FROM shop.fresh").value().rows.empty())
+            << "the row is left to the copy";
     });
 }
 
