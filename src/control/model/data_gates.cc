@@ -83,7 +83,7 @@ GateResult future_cells_gate(const Tables& tables, const Tables& conditional, co
                              routing::Side new_primary, const sync::Observations::Seen& seen, WallMicros now) {
     const auto latest_on = [&](routing::Side side, const cql::Table& table, routing::ScopeId scope) {
         const auto found = seen.find({sync::Observation::future_cells_on(side), table.keyspace, table.name, {}, scope});
-        return found == seen.end() ? now : std::max(now, found->second);
+        return found == seen.end() ? now : std::max(now, std::abs(found->second));  // see begin_recheck()
     };
     std::vector<std::string> closing, others;
     for (const auto* table : tables) {

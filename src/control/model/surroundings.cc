@@ -79,15 +79,34 @@ void JournalOwed::forget(routing::ScopeId scope) {
 
 namespace {
 
+/// The observations that a job adds again if they still hold.
+struct Recheck {
+    std::shared_ptr<sync::Observations> observations = {};
+    std::function<bool(const sync::Observation&)> matches = {};
+
+    bool begin() const {
+        const bool has_any = observations->begin_recheck(matches);
+        if (INJECT("control.end_recheck_at_start")) observations->end_recheck(matches);
+        return has_any;
+    }
+};
+
 template <class Job>
 class MoverOf final : public Mover {
   public:
     template <class... Arguments>
-    explicit MoverOf(sync::Pair pair, Arguments... arguments) : job_(std::move(pair), std::move(arguments)...) {}
-    Task<Result<sync::Report>> run(StopSignal& stop) override { return job_.run(stop); }
+    MoverOf(Recheck recheck, sync::Pair pair, Arguments... arguments)
+        : recheck_(std::move(recheck)), job_(std::move(pair), std::move(arguments)...) {}
+    Task<Result<sync::Report>> run(StopSignal& stop) override {
+        auto report = co_await job_.run(stop);
+        if (recheck_.observations && report && report.value().unread == 0 && report.value().refused == 0)
+            recheck_.observations->end_recheck(recheck_.matches);
+        co_return report;
+    }
     sync::Progress snapshot() const override { return job_.snapshot(); }
 
   private:
+    const Recheck recheck_;
     Job job_;
 };
 
@@ -138,17 +157,27 @@ void note_origin(const MoverOrder& order, sync::WorkOptions& work) {
     work.is_preloaded = order.kind == JobKind::copy ? follows_files : is_first_verify;
 }
 
-/// A copy from the start writes every element again, and reports again what stays unknown. Returns the timestamp of its
-/// guesses. The first copy goes below every client's clock. A later one has to win over the earlier guesses.
-WallMicros begin_guesses(const Migration& migration, const sync::Evidence& evidence) {
+/// A copy from the start writes every element again, and reports again what stays unknown.
+Recheck unknown_ttls_of(const Migration& migration, const sync::Evidence& evidence) {
     const auto shadow = routing::other(routing::primary_of(migration.phase));
+    return {evidence.observations,
+            [shadow, id = migration.id](const auto& one) { return one.scope == id && one.lacks_ttl_on(shadow); }};
+}
+
+/// A full verify finds those again that are still there.
+Recheck future_cells_of(const Migration& migration, const sync::Evidence& evidence) {
+    const auto kind = sync::Observation::future_cells_on(routing::primary_of(migration.phase));
+    return {evidence.observations,
+            [kind, id = migration.id](const auto& one) { return one.scope == id && one.kind == kind; }};
+}
+
+/// Returns the timestamp of a copy's guesses. The first copy goes below every client's clock. A later one has to win
+/// over the earlier guesses.
+WallMicros begin_guesses(const Migration& migration, const Recheck& earlier) {
+    const bool has_earlier = earlier.begin();
     // A shadow that was not empty may have recent tombstones of an earlier attempt.
-    bool is_first = migration.sync.is_partial && migration.sync.doubts.find({Doubt::Cause::unknown}) == nullptr;
-    evidence.observations->erase_if([&](const sync::Observation& one) {
-        const bool is_earlier = one.scope == migration.id && one.lacks_ttl_on(shadow);
-        is_first &= !is_earlier;
-        return is_earlier;
-    });
+    const bool is_first =
+        !has_earlier && migration.sync.is_partial && migration.sync.doubts.find({Doubt::Cause::unknown}) == nullptr;
     return unknown_timestamp(migration, is_first ? sync::TimestampFloors::kMostSkew : 0);
 }
 
@@ -226,7 +255,7 @@ MakeMover sync_movers(std::vector<MoverShard> shards, sync::LiveTraffic& traffic
         const auto copied =
             options.evidence.observations->copied_side(order.migration.id, order.migration.shadow_since.value_or(0));
         switch (order.kind) {
-            case JobKind::copy:
+            case JobKind::copy: {
                 options.owes_resync = [&owed, shadow = routing::other(primary),
                                        scope = order.migration.id](const sync::OwedResync& partition) {
                     return owed.owes_resync(shadow, scope, partition);
@@ -234,20 +263,21 @@ MakeMover sync_movers(std::vector<MoverShard> shards, sync::LiveTraffic& traffic
                 options.has_gaps = [&owed, shadow = routing::other(primary), scope = order.migration.id] {
                     return has_journal_gaps(owed, scope, shadow);
                 };
-                if (!is_resumed) pair.unknown_timestamp = begin_guesses(order.migration, options.evidence);
+                auto guesses = unknown_ttls_of(order.migration, options.evidence);
+                if (!is_resumed) pair.unknown_timestamp = begin_guesses(order.migration, guesses);
                 if (!INJECT("control.copy_unlisted_guess")) options.copied_side = copied;
                 if (options.is_preloaded) scan.lessor = nullptr;  // A member would not know.
-                return std::make_unique<MoverOf<sync::Copy>>(std::move(pair), std::move(options), std::move(scan));
+                return std::make_unique<MoverOf<sync::Copy>>(std::move(guesses), std::move(pair), std::move(options),
+                                                             std::move(scan));
+            }
             case JobKind::cleanup:
-                return std::make_unique<MoverOf<sync::Cleanup>>(std::move(pair), std::move(options), std::move(scan),
-                                                                order.started_at);
+                return std::make_unique<MoverOf<sync::Cleanup>>(Recheck(), std::move(pair), std::move(options),
+                                                                std::move(scan), order.started_at);
             case JobKind::verify: {
                 if (order.sample == 1) scan.rows = rows_to_verify(order.migration);
-                // A full verify from the start finds those again that are still there.
-                options.evidence.observations->erase_if([&](const sync::Observation& one) {
-                    return !is_resumed && order.sample >= 1 && scan.rows.is_all() && one.scope == order.migration.id &&
-                           one.kind == sync::Observation::future_cells_on(primary);
-                });
+                const bool is_full = order.sample >= 1 && scan.rows.is_all();
+                auto cells = is_full ? future_cells_of(order.migration, options.evidence) : Recheck();
+                if (is_full && !is_resumed) cells.begin();
                 sync::VerifyOptions verify;
                 verify.work = std::move(options);
                 verify.work.on_difference = order.on_differences;
@@ -276,7 +306,7 @@ MakeMover sync_movers(std::vector<MoverShard> shards, sync::LiveTraffic& traffic
                 verify.work.saves_additions = true;
                 verify.work.has_only_tombstones = has_only_copy;
                 verify.repair = order.repair ? sync::Repair::yes : sync::Repair::no;
-                return std::make_unique<MoverOf<sync::Verify>>(std::move(pair), std::move(verify));
+                return std::make_unique<MoverOf<sync::Verify>>(std::move(cells), std::move(pair), std::move(verify));
             }
         }
         return nullptr;

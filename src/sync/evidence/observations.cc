@@ -51,7 +51,7 @@ void Observations::add(Observation observation, std::int64_t now) {
 void Observations::put(Observation observation, std::int64_t now) {
     const auto [entry, is_new] = seen_.try_emplace(std::move(observation), now);
     if (is_new && is_detailed(entry->first)) ++detailed_[entry->first.kind];
-    if (!is_new && now - entry->second < resolution_of(entry->first.kind)) return;
+    if (!is_new && entry->second >= 0 && now - entry->second < resolution_of(entry->first.kind)) return;
     entry->second = now;
     changed_.notify();
 }
@@ -116,6 +116,23 @@ void Observations::erase_if(const std::function<bool(const Observation&)>& match
         return true;
     });
     if (erased > 0) changed_.notify();
+}
+
+bool Observations::begin_recheck(const std::function<bool(const Observation&)>& matches) {
+    const std::lock_guard lock(mutex_);
+    bool has_any = false;
+    for (auto& [one, value] : seen_) {
+        if (!matches(one)) continue;
+        value = -std::abs(value);
+        has_any = true;
+    }
+    if (has_any) changed_.notify();
+    return has_any;
+}
+
+void Observations::end_recheck(const std::function<bool(const Observation&)>& matches) {
+    // erase_if() holds the lock.
+    erase_if([&](const Observation& one) { return matches(one) && seen_.at(one) < 0; });
 }
 
 Observations::Seen Observations::all() const {

@@ -117,6 +117,11 @@ class Observations {
     void lose_unsent_ttls(routing::ScopeId scope);
     void erase(const Observation& observation);
     void erase_if(const std::function<bool(const Observation&)>& matches);
+    /// A job is about to add again each of these that still holds. They count until it has ended, and have their
+    /// value negated meanwhile, so that a restart keeps the mark. Returns whether there were any.
+    bool begin_recheck(const std::function<bool(const Observation&)>& matches);
+    /// Erases those that nothing has added since. Only a job that has read every row may call it.
+    void end_recheck(const std::function<bool(const Observation&)>& matches);
     Seen all() const;
     /// Grows with every change.
     std::uint64_t version() const { return changed_.version(); }

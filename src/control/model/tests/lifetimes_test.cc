@@ -140,6 +140,20 @@ TEST_F(HiddenTimes, TheClusterWithTheOriginalMarkersNeedsNoWait) {
     EXPECT_TRUE(lifetimes().passed);
 }
 
+TEST_F(HiddenTimes, AGuessCountsUntilTheNextCopyHasEndedWithoutIt) {
+    auto& seen = *evidence.observations;
+    const auto all = [](const sync::Observation&) { return true; };
+    guess(Kind::unknown_ttl_on_target);
+    EXPECT_TRUE(seen.begin_recheck(all));
+    EXPECT_FALSE(ttls().passed) << "the copy may stop";
+    guess(Kind::unknown_ttl_on_target);
+    seen.end_recheck(all);
+    EXPECT_FALSE(ttls().passed) << "the copy has guessed again";
+    seen.begin_recheck(all);
+    seen.end_recheck(all);
+    EXPECT_TRUE(ttls().passed);
+}
+
 TEST_F(HiddenTimes, PreloadedMarkersThatExpireRequireACopy) {
     migration.copy = {};
     evidence.observations->add({Kind::preloaded, {}, {}, {}, migration.id}, kCopied);
