@@ -3,10 +3,12 @@
 #include <algorithm>
 #include <array>
 #include <iterator>
+#include <ranges>
 #include <utility>
 
 #include <fmt/format.h>
 
+#include "base/inject.h"
 #include "control/checks/cluster_advice.h"
 #include "control/readiness/readiness.h"
 #include "control/readiness/verdict.h"
@@ -31,6 +33,20 @@ constexpr auto kHarmlessAlone = [] {
                       guessed_timestamps_on_source,
                       guessed_timestamps_on_target};
 }();
+
+/// A pass covers all migrations, so the changes of a large rollout share one.
+constexpr Nanos kPausePerMigration = Millis(1);
+
+std::array<Tables, 2> tables_named(const std::set<proxy::UsedTable>& names, const Schemas& schemas) {
+    std::array<Tables, 2> tables;
+    for (std::size_t side = 0; side < schemas.size(); ++side) {
+        for (const auto& [keyspace, name] : names) {
+            if (const auto* table = schemas[side] ? schemas[side]->table(keyspace, name) : nullptr)
+                tables[side].push_back(table);
+        }
+    }
+    return tables;
+}
 
 std::set<proxy::UsedTable> names_of(std::span<const ScopeGroup* const> groups) {
     std::set<proxy::UsedTable> names;
@@ -70,8 +86,6 @@ bool ReadinessWatch::has_outdated() const {
 
 Task<void> ReadinessWatch::run() {
     constexpr Nanos kRetryInterval = Seconds(1), kLongestInterval = Seconds(30);
-    // A pass covers all migrations, so the changes of a large rollout share one.
-    constexpr Nanos kPausePerMigration = Millis(1);
     const auto& clock = Shard::here().clock();
     const std::array notifiers{&book_.changed(), &std::as_const(changed_)};
     auto due_at = clock.now();
@@ -97,6 +111,51 @@ Task<void> ReadinessWatch::run() {
     }
 }
 
+Task<void> ReadinessWatch::follow_evidence() {
+    constexpr Nanos kShortestPause = Millis(250);
+    const auto& observations = *with_.evidence.observations;
+    // A pass replaces the assessments by those of the observations that it began with.
+    const std::array notifiers{&observations.changed(), &takeovers_.replaced()};
+    assessed_ = observations.all();
+    while (!stop_.requested() && !INJECT("control.assess_guesses_by_pass")) {
+        const auto version = Notifier::version_of(notifiers);
+        const auto seen = observations.all();
+        // Only a new fact may close a gate. The loss of the primary must not.
+        std::set<proxy::UsedTable> names;
+        for (const auto& [one, at] : seen) {
+            if (!assessed_.contains(one)) names.emplace(one.keyspace, one.table);
+        }
+        assessed_ = seen;
+        const auto schemas = with_.schemas();
+        const auto tables = tables_named(names, schemas);
+        std::vector<routing::ScopeId> ids;
+        if (!names.empty()) std::ranges::copy(book_.all() | std::views::keys, std::back_inserter(ids));
+        for (const auto id : ids) {
+            if (const auto* migration = book_.find(id)) close_gates(*migration, tables, seen);
+            co_await yield();
+        }
+        co_await sleep(std::max(kShortestPause, kPausePerMigration * std::ssize(ids)), &stop_);
+        co_await Notifier::wait_for_any(notifiers, version, Deadline::never(), &stop_);
+    }
+}
+
+void ReadinessWatch::close_gates(const Migration& migration, const std::array<Tables, 2>& observed,
+                                 const sync::Observations::Seen& seen) {
+    const auto last = takeovers_.last(migration.id);
+    if (!routing::is_shadowed(migration.phase) || is_outdated(last, migration)) return;
+    const auto shadow = routing::other(routing::primary_of(migration.phase));
+    auto tables = observed[static_cast<std::size_t>(shadow)];
+    std::erase_if(tables, [&](const auto* table) { return !migration.scope.moves(*table, options_.tenant_column); });
+    auto now = *last;
+    for (auto& gate : facts_.evidence_gates(migration, tables, shadow, seen)) {
+        const auto name = to_string(gate.gate);
+        if (gate.passed) continue;
+        if (std::ranges::count(now.obstacles, name, &Obstacle::gate) == 0)
+            now.obstacles.push_back({std::string(name), std::move(gate.detail)});
+    }
+    if (now != *last) takeovers_.replace(migration.id, std::make_shared<const Takeover>(std::move(now)));
+}
+
 Task<bool> ReadinessWatch::pass() {
     if (std::ranges::none_of(book_.all(), [](const auto& one) { return routing::is_shadowed(one.second.phase); })) {
         takeovers_.replace({});
@@ -120,6 +179,7 @@ Task<bool> ReadinessWatch::pass() {
     }
     if (stop_.requested()) co_return false;
     log_change(all);
+    assessed_ = seen_;
     takeovers_.replace(std::move(all));
     co_return true;
 }

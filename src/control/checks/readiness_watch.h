@@ -31,7 +31,10 @@ class ReadinessWatch {
         : options_(options), with_(with), book_(book), adjuster_(adjuster), facts_(facts), takeovers_(takeovers) {}
 
     /// Call it when the Usage has its stored entries.
-    void start() { gate_.spawn(run()); }
+    void start() {
+        gate_.spawn(run());
+        gate_.spawn(follow_evidence());
+    }
     Task<void> stop();
 
     /// Before an operator's failover. A dry run waits a moment for a new pass. This also reads the roles of
@@ -51,6 +54,11 @@ class ReadinessWatch {
     };
 
     Task<void> run();
+    /// The gates about guesses ask no cluster. They close between two passes, and also while a cluster is down.
+    Task<void> follow_evidence();
+    /// Adds the gates that `seen` closes to the migration's last assessment. `observed` are by Side.
+    void close_gates(const Migration& migration, const std::array<Tables, 2>& observed,
+                     const sync::Observations::Seen& seen);
     bool has_outdated() const;
     /// Returns false, and changes nothing, unless both clusters answer.
     Task<bool> pass();
@@ -71,6 +79,7 @@ class ReadinessWatch {
     ScopeGroups groups_{book_, options_.tenant_column};
     sync::Observations::Seen seen_;          ///< in this pass
     std::set<proxy::UsedTable> observed_;    ///< the tables of `seen_` that may close a gate
+    sync::Observations::Seen assessed_;      ///< those that the last assessments include
     std::array<int, 2> failed_passes_ = {};  ///< in a row, by the shadow that gave no verdict
     std::uint64_t passes_begun_ = 0;
     std::uint64_t last_pass_ = 0;    ///< the number of the last one that has ended

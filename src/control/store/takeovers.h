@@ -32,6 +32,10 @@ class Takeovers {
         all_ = std::move(all);
         replaced_.notify();
     }
+    void replace(routing::ScopeId id, TakeoverPtr one) {
+        all_[id] = std::move(one);
+        replaced_.notify();
+    }
     const Notifier& replaced() const { return replaced_; }
     /// Writes only if the stored form has changed.
     Task<Status> save();
