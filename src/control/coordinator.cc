@@ -54,6 +54,8 @@ Task<Status> Coordinator::start() {
         auto resumed = co_await jobs_.resume(job);
         if (!resumed) log_.error("cannot resume a job", {kv("job", job.id), kv("error", resumed.error())});
     }
+    // A cluster may have restarted unseen, so the first status would be wrong. A new leader must not delay its clients.
+    if (surroundings_.others == nullptr && !INJECT("control.report_before_restart_check")) co_await restarts_.poll();
     co_await state_watch_.see_disk();
     state_watch_.see_journal_demand();
     const auto journal = surroundings_.owed.bytes();
