@@ -32,6 +32,21 @@ TtlChange default_ttl_change(const ClientRequest& request, ShardServices& shard)
     return INJECT("proxy.write_under_other_default_ttl") ? TtlChange::none : found;
 }
 
+/// Whether the primary is likely to refuse the statement. If it lacks a table, the shadow has the only copy of its
+/// rows, and no resync could take a write back. Each schema that is loaded brings new plans.
+bool may_be_refused(const Plan& plan, ShardServices& shard) {
+    if (!plan.has_tables_on_both) [[unlikely]] {
+        plan.has_tables_on_both = std::ranges::all_of(routing::kSides, [&](routing::Side side) {
+            const auto schema = shard.context().cluster(side).schema();
+            const auto is_there = [&](const PlanPart& part) {
+                return schema->table(part.keyspace, part.table) != nullptr;
+            };
+            return !schema || std::ranges::all_of(plan.parts, is_there) || INJECT("proxy.shadow_without_table");
+        });
+    }
+    return !*plan.has_tables_on_both || plan.follows_primary_until > Shard::here().now();
+}
+
 /// This shard's copy of the observations of guessed row markers, in their order. It spares a DELETE their mutex.
 const std::vector<sync::Observation>& guessed_markers(const std::shared_ptr<sync::Observations>& observations) {
     thread_local struct {
@@ -110,10 +125,9 @@ void ShadowWrite::begin() {
     if (mirroring == Mirroring::exact) [[likely]] {
         // No read shows the TTL of a row marker, so a resync could not take back an INSERT that the primary refuses.
         const bool is_hidden = request_.traits.inserts_key_only && !INJECT("proxy.shadow_refused_marker");
-        const bool was_refused = std::ranges::any_of(request_.pieces, [](const Piece& piece) {
-            return piece.plan->follows_primary_until > Shard::here().now();
-        });
-        state_.follows_primary = !is_authorized() || deletes_copied_rows() || is_hidden || was_refused;
+        const bool is_doubtful = std::ranges::any_of(
+            request_.pieces, [this](const Piece& piece) { return may_be_refused(*piece.plan, shard_); });
+        state_.follows_primary = !is_authorized() || deletes_copied_rows() || is_hidden || is_doubtful;
         return;
     }
     state_.compares_lists = adds_to_lists(request_, nullptr) && (is_old || !overwrites_lists_only());

@@ -160,6 +160,7 @@ struct Plan {
     mutable std::int64_t late_noted_at = 0, late_noted_age = 0;
     /// Until then the shard sends it to the shadow only after the primary's result: see MirroredWrite::run().
     mutable SteadyTime follows_primary_until = {};
+    mutable std::optional<bool> has_tables_on_both = {};  ///< from its first shadowed write on
     /// Our grammar does not cover it to its end: what its text does beyond what was found is not known.
     bool not_understood = false;
     /// INSERT JSON .. IF NOT EXISTS: every ScyllaDB so far takes it and passes over the condition.
