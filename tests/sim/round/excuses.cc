@@ -34,7 +34,8 @@ void Excuses::grant() {
 }
 
 /// No read tells an expired key-only row from one that the source has lost. A repair copies it back if the source may
-/// not have synced it. Penumbra does not record unshadowed writes, so that may be any row of the table.
+/// not have synced it. Penumbra does not record unshadowed writes, so that may be any row of the table. The same holds
+/// if a restored state does not know of the copy.
 void Excuses::grant_unsynced_lock(Partition& partition) {
     constexpr Seconds kSyncedAfter{30};
     if (!world_.features.has(Feature::ttl_locks) || partition.table().columns != Columns::none) return;
@@ -45,7 +46,9 @@ void Excuses::grant_unsynced_lock(Partition& partition) {
     }
     const auto since = shadowed_at_.try_emplace(&partition, elapsed()).first->second;
     const auto killed_at = world_.site(Side::source).killed_at();
-    const bool is_new = killed_at >= since && killed_at < since + kSyncedAfter && unsynced_.insert(&partition).second;
+    const bool may_be_lost =
+        (killed_at >= since && killed_at < since + kSyncedAfter) || world_.copied_without_record.erase(&partition) > 0;
+    const bool is_new = may_be_lost && unsynced_.insert(&partition).second;
     if (!unsynced_.contains(&partition) || !moved_.contains(&partition)) return;
     // The verify after the restart reports the row as missing, while the model may still tolerate it.
     if (is_new) world_.may_differ.insert(&partition);

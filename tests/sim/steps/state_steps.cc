@@ -104,8 +104,12 @@ void confirm_phases(World& world, View before) {
     }
     for (const auto& migration : before.migrations) {
         world.refresh();
-        if (!world.view.find(migration.name)) create_again(world, migration);
+        const auto* const restored_one = world.view.find(migration.name);
+        const bool lacks_copy = !restored_one || restored_one->phase == routing::Phase::source_only;
+        if (!restored_one) create_again(world, migration);
         confirm(world, migration.name, migration.phase);
+        if (!lacks_copy || migration.phase != routing::Phase::target_primary || !world.refresh()) continue;
+        for (const auto* partition : world.partitions_of(migration.name)) world.copied_without_record.insert(partition);
     }
     // The target may have rows of a cancelled migration, so Penumbra cannot tell by itself that no others have moved.
     std::this_thread::sleep_for(Seconds(4));

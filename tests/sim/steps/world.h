@@ -140,6 +140,7 @@ class World {
     std::set<const Partition*> ever_differed;          ///< so a repair or a new copy may have other timestamps
     std::set<const Partition*> ever_excused;
     std::set<const Partition*> truncated_with_late_writes;  ///< until its excuse ends
+    std::set<const Partition*> copied_without_record;       ///< by a migration that a restored state had not begun
     Nanos scans_allowed_at{};
     std::optional<Nanos> etcd_restarted_at;
     std::optional<Nanos> worker_lost_at;  ///< during a copy
