@@ -32,9 +32,11 @@ bool JournalOwed::owes_resync(routing::Side side, routing::ScopeId scope, const 
     return follow_ups_.rows().awaits_resync(side, scope, partition);
 }
 sync::Drift JournalOwed::drift_of(routing::Side side, routing::ScopeId scope, const sync::OwedResync& row,
-                                  sync::ColumnSet columns) const {
-    // A TRUNCATE that the shadow has missed is pending as a resync of its table, and leaves higher counters there.
-    const bool may_be_truncate = was_emptied_(row) && !INJECT("control.take_truncate_for_loss");
+                                  sync::ColumnSet columns, std::int64_t written_at) const {
+    // A TRUNCATE that the shadow has missed is pending as a resync of its table, and leaves higher counters there. It
+    // explains no value that was written after it.
+    if (INJECT("control.explain_loss_by_older_truncate")) written_at = 0;
+    const bool may_be_truncate = was_emptied_(row, written_at) && !INJECT("control.take_truncate_for_loss");
     const auto of_table = may_be_truncate ? sync::Drift::counter_ahead : sync::Drift::either_behind;
     if (ranges_.unwritten(sync::write_stream(side), scope) > 0) return of_table;
     return follow_ups_.rows().drift_of(side, scope, row, columns, of_table);

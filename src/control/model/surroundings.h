@@ -169,7 +169,8 @@ class OwedWrites {
                             std::int64_t) const {
         return false;
     }
-    virtual sync::Drift drift_of(routing::Side, routing::ScopeId, const sync::OwedResync&, sync::ColumnSet) const {
+    virtual sync::Drift drift_of(routing::Side, routing::ScopeId, const sync::OwedResync&, sync::ColumnSet,
+                                 std::int64_t) const {
         return sync::Drift::none;
     }
     /// Notified when has_unsent() may have become false without a change of the journal.
@@ -195,7 +196,7 @@ class OwedWrites {
 class JournalOwed final : public OwedWrites {
   public:
     /// Whether a TRUNCATE or DROP may ever have emptied the table of these rows. Any thread.
-    using WasEmptied = std::function<bool(const sync::OwedResync&)>;
+    using WasEmptied = std::function<bool(const sync::OwedResync&, std::int64_t since)>;
 
     JournalOwed(journal::Journal& journal, sync::RangeOrders& ranges, sync::FollowUps& follow_ups,
                 WasEmptied was_emptied)
@@ -237,7 +238,7 @@ class JournalOwed final : public OwedWrites {
     }
     const Notifier& unsent_changed() const override { return follow_ups_.rows().resynced_changed(); }
     sync::Drift drift_of(routing::Side side, routing::ScopeId scope, const sync::OwedResync& row,
-                         sync::ColumnSet columns) const override;
+                         sync::ColumnSet columns, std::int64_t written_at) const override;
     sync::Extent rejected_rows(routing::Side shadow, routing::ScopeId scope) const override;
     std::uint64_t lost_ttls(routing::ScopeId scope) const override { return ranges_.ends().lost(scope); }
     void forget_lost_ttls(routing::ScopeId scope) override { ranges_.ends().forget_losses(scope); }

@@ -78,7 +78,8 @@ struct WorkOptions {
     /// These two replace `has_pending`, `owes_resync` and `has_follow_up` for rows whose resyncs the LossGuard holds
     /// back. See PendingRows. May be empty.
     std::function<bool(const OwedResync& row, std::int64_t appended_by)> has_unsent;
-    std::function<Drift(const OwedResync& row, ColumnSet columns)> pending_drift;
+    /// `written_at` is the latest known timestamp among the shadow's values that differ, or 0.
+    std::function<Drift(const OwedResync& row, ColumnSet columns, std::int64_t written_at)> pending_drift;
     /// Of a job: whether a late write may explain a difference of this row. The job's caller has such rows resynced at
     /// its end. May be empty.
     std::function<bool(const OwedResync& row)> has_follow_up;

@@ -64,9 +64,9 @@ Task<Status> verify_leased_split(SplitRun* run, LeaveRow leave) {
 Verify::Verify(Pair pair, VerifyOptions options) : pair_(std::move(pair)), options_(std::move(options)) {
     options_.work.note = &note_;
     if (!options_.work.pending_drift) return;
-    options_.work.pending_drift = [this, drift_of_row = options_.work.pending_drift](const OwedResync& row,
-                                                                                     ColumnSet columns) {
-        const auto drift = drift_of_row(row, columns);
+    options_.work.pending_drift = [this, drift_of_row = options_.work.pending_drift](
+                                      const OwedResync& row, ColumnSet columns, std::int64_t written_at) {
+        const auto drift = drift_of_row(row, columns, written_at);
         if (drift > Drift::form) note(undecided_, {row.keyspace, row.table}, {tokens_of(row)});
         return drift;
     };

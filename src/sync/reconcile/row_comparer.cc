@@ -210,13 +210,19 @@ bool RowComparer::is_left_to_replay(const TableShape& shape, const Suspect& susp
     // The resync would hide a loss, so its entries must be able to explain the differences.
     if (options.pending_drift && work.holds_back(row) && !INJECT("sync.leave_loss_to_replay")) {
         std::map<ColumnSet, Drift> drifts{{kAllColumns, Drift::form}};
+        std::int64_t written_at = 0;
         for (const auto& one : differences_of(shape, suspect)) {
+            const auto written = one.shadow                       ? one.shadow->written
+                                 : one.is_row() && suspect.shadow ? suspect.shadow->newest()
+                                                                  : std::nullopt;
+            // A counter also has the updates from before its timestamp.
+            if (!shape.table().is_counter) written_at = std::max(written_at, written.value_or(0));
             for (const auto column :
                  columns_of(shape, one, image_or_nothing(suspect.primary ? suspect.primary : suspect.shadow)))
                 drifts[column] = std::max(drifts[column], drift_of(shape, one));
         }
         return std::ranges::all_of(
-            drifts, [&](const auto& one) { return one.second <= options.pending_drift(row, one.first); });
+            drifts, [&](const auto& one) { return one.second <= options.pending_drift(row, one.first, written_at); });
     }
     return (options.owes_resync && options.owes_resync(row)) || (options.has_follow_up && options.has_follow_up(row));
 }
