@@ -11,15 +11,22 @@ using routing::Side;
 /// No CQL read shows a tombstone or the timestamp of a row marker, so no copy can carry them.
 void Excuses::grant() {
     auto& application = world_.application;
+    const auto was_on_target = std::exchange(on_target_, {});
     for (const auto* partition : application.tables.partitions()) {
-        if (world_.authority_of(*partition) == Side::target) moved_.insert(partition);
+        if (world_.authority_of(*partition) == Side::target) on_target_.insert(partition);
     }
+    moved_.insert(on_target_.begin(), on_target_.end());
     for (auto* partition : std::exchange(application.backdated, {})) {
         if (moved_.contains(partition)) world_.excuse(*partition, "old_write_after_switch");
+        // Only the primary may hide it. A restart of the primary holds its resync back, so a verify sees the row.
+        const auto* const owner = world_.owner_of(*partition);
+        if (owner && owner->pending > 0) world_.may_differ.insert(partition);
     }
     for (auto* partition : std::exchange(application.overtaken, {})) {
         const auto* const owner = world_.owner_of(*partition);
-        if (owner && owner->phase != routing::Phase::source_only) world_.excuse(*partition, "skewed_write_after_copy");
+        // The write may have preceded a cancel in the same step.
+        if ((owner && owner->phase != routing::Phase::source_only) || was_on_target.contains(partition))
+            world_.excuse(*partition, "skewed_write_after_copy");
     }
     // A write that followed a cancel in the same step only seemed to be mirrored.
     for (const auto& [partition, timestamp] : std::exchange(application.unchecked_until, {})) {

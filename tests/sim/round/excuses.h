@@ -27,6 +27,7 @@ class Excuses {
 
     World& world_;
     std::set<const Partition*> moved_;               ///< the target has been their authority
+    std::set<const Partition*> on_target_;           ///< it was at the last check
     std::map<const Partition*, Nanos> shadowed_at_;  ///< the first check of their present shadowing
     std::set<const Partition*> unsynced_;            ///< the source was killed soon after that
 };
