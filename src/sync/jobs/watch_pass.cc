@@ -35,6 +35,15 @@ bool may_have_crashed_write(const WatchedScopes& scopes, routing::ScopeId id, co
     return std::ranges::any_of(scope->second.doubts, has_row);
 }
 
+using HasPending = decltype(WorkOptions::has_pending);
+
+/// The watch learns of a new primary up to a second late, so a row waits for its pending writes to both clusters.
+HasPending either(HasPending one, HasPending other) {
+    return [one = std::move(one), other = std::move(other)](const OwedResync& row, std::int64_t appended_by) {
+        return one(row, appended_by) || other(row, appended_by);
+    };
+}
+
 std::size_t value_bytes(const RowImage& row) {
     std::size_t bytes = 0;
     for (const auto& cell : row.cells) bytes += cell.element.size() + cell.value.size();
@@ -371,6 +380,11 @@ Task<Status> WatchPass::run_batch(Step step, ShapePtr shape, routing::ScopeId id
         options.budgets.push_back(options_.scanner->budget());
         options.writes_in_flight = kKeysPerBatch;
         options_.ask_journal(id, routing::other(scope.primary), options);
+        if (options.has_pending && !INJECT("sync.watch_former_shadow")) {
+            WorkOptions reversed;
+            options_.ask_journal(id, scope.primary, reversed);
+            options.has_pending = either(std::move(options.has_pending), std::move(reversed.has_pending));
+        }
         Work work(clusters_.pair_of(id, scope), std::move(options), *stop);
         std::ranges::sort(keys, [&](const RowKey& a, const RowKey& b) { return std::is_lt(shape->compare(a, b)); });
         checked = co_await (this->*step)(std::move(shape), &work, on, std::move(keys));
