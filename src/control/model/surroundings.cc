@@ -183,11 +183,14 @@ WallMicros begin_guesses(const Migration& migration, const Recheck& earlier) {
     return unknown_timestamp(migration, is_first ? sync::TimestampFloors::kMostSkew : 0);
 }
 
-/// Whether the shadow may have lost the originals of copied rows. Their absence then shows no expiry.
-bool may_have_lost_originals(const Migration& migration) {
-    return !INJECT("control.expire_lost_rows") && std::ranges::any_of(migration.sync.doubts, [](const Doubt& one) {
-        return one.cause == Doubt::Cause::shadow_lost && !one.is_sample &&
-               (one.is_of_old_rows || INJECT("control.copy_expired_rows_back"));
+/// Whether the cluster with the originals of copied rows may have lost them. Their absence then shows no expiry.
+bool may_have_lost_originals(const Migration& migration, routing::Side copied) {
+    const bool are_on_shadow = copied == routing::primary_of(migration.phase);
+    if (INJECT("control.expire_lost_rows") || (!are_on_shadow && INJECT("control.expire_lost_rows_of_primary")))
+        return false;
+    const auto loss = are_on_shadow ? Doubt::Cause::shadow_lost : Doubt::Cause::primary_lost;
+    return std::ranges::any_of(migration.sync.doubts, [loss](const Doubt& one) {
+        return one.cause == loss && !one.is_sample && (one.is_of_old_rows || INJECT("control.copy_expired_rows_back"));
     });
 }
 
@@ -297,7 +300,7 @@ MakeMover sync_movers(std::vector<MoverShard> shards, sync::LiveTraffic& traffic
                 const bool has_only_copy = sync.has_only_copy || sync.is_primary_suspect();
                 using enum sync::WorkOptions::Expiry;
                 verify.work.expiry = has_only_copy ? on_primary : anywhere;
-                if (!sync.is_unconfirmed && (copied != primary || !may_have_lost_originals(order.migration)))
+                if (!sync.is_unconfirmed && !may_have_lost_originals(order.migration, copied))
                     verify.work.copied_side = copied;
                 // The search lists only the copied side, and must not take a row's only copy for an expired one.
                 if (copied != primary && !has_only_copy) doubt_markers(sync.doubts, pair, verify.work.evidence);

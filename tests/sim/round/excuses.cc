@@ -56,9 +56,9 @@ void Excuses::grant_unsynced_lock(Partition& partition) {
     const bool may_be_lost =
         (killed_at >= since && killed_at < since + kSyncedAfter) || world_.copied_without_record.erase(&partition) > 0;
     const bool is_new = may_be_lost && unsynced_.insert(&partition).second;
-    if (!unsynced_.contains(&partition) || !moved_.contains(&partition)) return;
     // The verify after the restart reports the row as missing, while the model may still tolerate it.
     if (is_new) world_.may_differ.insert(&partition);
+    if (!unsynced_.contains(&partition) || !moved_.contains(&partition)) return;
     const auto has_surplus = [&](Side side) {
         return !world_.is_right_on(side, partition) &&
                std::ranges::includes(world_.rows_on(side, partition), partition.certain_rows());
