@@ -307,11 +307,13 @@ Task<Result<std::optional<WritePurpose>>> RowMarkers::authorize(ShapePtr shape, 
             postpone_all(*keys, *ends, fmt::format("the table was truncated only on the {}", other));
             co_return std::nullopt;
         }
-        purpose = co_await work_.options.evidence.guard->expiry(work_.pair.scope_id, on_, read_at);
-        if (!purpose) {
+        const auto expiry = co_await work_.options.evidence.guard->expiry(work_.pair.scope_id, on_, read_at);
+        if (!expiry) {
             postpone_all(*keys, *ends, fmt::format("the {} is not verified", other));
             co_return std::nullopt;
         }
+        // A deletion for the shadow can remove a client's marker, so it must not reach a cluster that has taken over.
+        if (is_on_primary() || INJECT("sync.expire_on_new_primary")) purpose = expiry;
     }
     const RowWriter writer(is_on_primary() ? work_.pair.from : work_.pair.to, *purpose, work_.options, work_.stop,
                            work_.report);
