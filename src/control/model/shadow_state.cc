@@ -220,7 +220,8 @@ class Transition {
                    restart.rows};
         if (!restart.why.empty()) loss.why = restart.why;
         // Whole tables stand for its last writes, which include older rows only at the start of the shadowing.
-        loss.is_of_old_rows = has_whole_table(restart.rows) && !has_synced_originals(migration_, now_);
+        loss.is_of_old_rows = has_whole_table(restart.rows) && !has_synced_originals(migration_, now_) &&
+                              restart.synced_until <= migration_.shadow_since.value_or(0);
         doubt(loss);
         if (restart.rows.is_all()) return;
         loss.is_of_old_rows = false;

@@ -132,6 +132,7 @@ struct ClusterRestarted {
     sync::Extent rows = sync::Extent::all();  ///< of those writes
     sync::Extent witnesses = {};              ///< of earlier writes. If one is lost, any row may be.
     std::string why = {};                     ///< if it was no restart
+    WallMicros synced_until = 0;              ///< The cluster was seen to run long enough to sync the writes before.
 };
 
 /// An empty cluster has taken the place of this one.

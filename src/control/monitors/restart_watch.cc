@@ -161,6 +161,12 @@ void RestartWatch::doubt(routing::Side side, const Exposure& exposure, std::size
     const sync::WrittenRows written(names, last, whole_tables);
     const sync::WrittenRows witnesses(names, newest);
 
+    // `since` begins at the start of this process, which proves nothing. A Moment is rounded to seconds.
+    WallMicros synced_until = 0;
+    if (recent_ != nullptr && unsynced.since > recent_->moment_of(SteadyTime()))
+        synced_until =
+            Shard::here().clock().wall_micros() - Micros(Seconds(recent_->now() - unsynced.since + 1)).count();
+
     std::size_t affected = 0;
     for (const auto& [id, migration] : book_.all()) {
         const auto is_reached = [&scope = migration.scope](const auto& range) {
@@ -168,6 +174,7 @@ void RestartWatch::doubt(routing::Side side, const Exposure& exposure, std::size
         };
         if (!routing::is_shadowed(migration.phase) || std::ranges::none_of(exposure.ranges, is_reached)) continue;
         event::ClusterRestarted restart{side, exposure.within(written.of(id, migration.scope))};
+        restart.synced_until = synced_until;
         restart.witnesses = exposure.within(witnesses.of(id, migration.scope)) - restart.rows;
         // A difference that has another explanation says nothing about older files.
         if (const auto doubted = migration.sync.doubts.rows(); !doubted.is_all() && !restart.witnesses.empty()) {
