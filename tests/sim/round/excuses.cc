@@ -52,9 +52,8 @@ void Excuses::grant_unsynced_lock(Partition& partition) {
         return;
     }
     const auto since = shadowed_at_.try_emplace(&partition, elapsed()).first->second;
-    const auto killed_at = world_.site(Side::source).killed_at();
-    const bool may_be_lost =
-        (killed_at >= since && killed_at < since + kSyncedAfter) || world_.copied_without_record.erase(&partition) > 0;
+    const bool may_be_lost = world_.site(Side::source).was_killed(since, since + kSyncedAfter) ||
+                             world_.copied_without_record.erase(&partition) > 0;
     const bool is_new = may_be_lost && unsynced_.insert(&partition).second;
     // The verify after the restart reports the row as missing, while the model may still tolerate it.
     if (is_new) world_.may_differ.insert(&partition);

@@ -33,8 +33,10 @@ void create_table(World& world, Dice& dice) {
     table.is_in_use = world.session.send_ddl(table.definition) == Outcome::applied && !awaits_adoption(world);
 }
 
-/// A node dates a column's DROP by its own clock, so even one cluster misjudges the writes within its drift.
-Millis node_drift(const World& world) {
+/// A node dates a column's DROP by its own clock, so even one cluster misjudges the writes within its drift. A client's
+/// wrong clock has the same effect.
+Millis clock_drift(const World& world) {
+    if (world.features.has(Feature::skewed_clocks)) return Millis(2500);
     return Millis(world.has_drifted_node ? 500 : 0);
 }
 
@@ -49,7 +51,7 @@ bool drop_column(World& world, AppTable& table, std::string_view column, Millis 
 
 void add_column(World& world, Dice& /*dice*/, AppTable& table) {
     if (table.has_extra_column) {
-        table.has_extra_column = !drop_column(world, table, "extra", node_drift(world));
+        table.has_extra_column = !drop_column(world, table, "extra", clock_drift(world));
     } else {
         table.has_extra_column =
             world.session.change_schema(table, fmt::format("ALTER TABLE {} ADD extra int", table.full_name()));
@@ -58,9 +60,7 @@ void add_column(World& world, Dice& /*dice*/, AppTable& table) {
 
 /// Removes the values of a column.
 void replace_column(World& world, Dice& /*dice*/, AppTable& table) {
-    // A client's wrong clock has the same effect as a node's.
-    const auto drift = world.features.has(Feature::skewed_clocks) ? Millis(2500) : node_drift(world);
-    if (!drop_column(world, table, "item", drift)) return;
+    if (!drop_column(world, table, "item", clock_drift(world))) return;
     table.is_in_use =
         world.session.change_schema(table, fmt::format("ALTER TABLE {} ADD item text", table.full_name()));
 }

@@ -105,7 +105,7 @@ void confirm_phases(World& world, View before) {
     for (const auto& migration : before.migrations) {
         world.refresh();
         const auto* const restored_one = world.view.find(migration.name);
-        const bool lacks_copy = !restored_one || restored_one->phase == routing::Phase::source_only;
+        const bool lacks_copy = !restored_one || restored_one->shadow_since != migration.shadow_since;
         if (!restored_one) create_again(world, migration);
         confirm(world, migration.name, migration.phase);
         if (!lacks_copy || migration.phase != routing::Phase::target_primary || !world.refresh()) continue;

@@ -96,6 +96,7 @@ void Site::start() {
 void Site::kill(std::size_t node) {
     if (const auto process = std::exchange(nodes_[node], std::nullopt)) process->kill();
     cluster_.mark_down(node);
+    kills_.insert(elapsed());
 }
 
 void Site::freeze(std::size_t node) {
@@ -108,7 +109,6 @@ void Site::freeze_all() {
 }
 
 void Site::kill_all() {
-    killed_at_ = elapsed();
     for (std::size_t node = 0; node < nodes_.size(); ++node) kill(node);
 }
 

@@ -40,8 +40,8 @@ class Site {
     void freeze(std::size_t node);
     void freeze_all();
     void kill_all();
-    /// The time of the last kill_all(), or zero.
-    Nanos killed_at() const { return killed_at_; }
+    /// Whether a node was killed in that time.
+    bool was_killed(Nanos from, Nanos until) const { return kills_.lower_bound(from) != kills_.lower_bound(until); }
     /// Kills the nodes. start() no longer starts them.
     void abandon();
 
@@ -56,7 +56,7 @@ class Site {
     std::vector<std::optional<Process>> nodes_;
     std::set<std::size_t> frozen_;
     bool is_abandoned_ = false;
-    Nanos killed_at_{};
+    std::set<Nanos> kills_;
 };
 
 }  // namespace penumbra::sim::rounds

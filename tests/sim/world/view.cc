@@ -29,6 +29,7 @@ MigrationView migration_of(const boost::json::value& json) {
     migration.is_standby = cli::text(json, "purpose") == "standby";
     migration.phase = routing::parse_phase(cli::text(json, "phase")).value();
     migration.epoch = cli::count(json, "epoch");
+    migration.shadow_since = cli::text_or_empty(json, "shadow_since");
     migration.sync = cli::text(json, "health/sync");
     if (const auto next = cli::text(json, "health/next_command"); next != "-") migration.next_command = next;
     migration.is_primary_suspect = cli::truth(json, "health/primary_suspect");

@@ -40,6 +40,7 @@ struct MigrationView {
     bool is_standby = false;
     routing::Phase phase = routing::Phase::source_only;
     std::uint64_t epoch = 0;
+    std::string shadow_since;
     std::string sync;  ///< health.sync
     std::string next_command;
     bool is_primary_suspect = false;
