@@ -133,6 +133,7 @@ TEST(PendingWrites, ACopyAfterACrashEndsTheProof) {
     Scenario::play({}, [](Scenario& scenario) {
         auto& world = scenario.world();
         crash_during_a_write(scenario);
+        Scenario::await("the replay", Seconds(1), [&] { return scenario.migration("acme").pending == 0; });
         const Words dry_run{"failover", "acme", "--to", "target", "--dry-run"};
         EXPECT_THAT(world.command(dry_run).output, testing::HasSubstr("1 safe"));
         succeed(world, {"copy", "acme", "--rate", "1", "--detach"});
