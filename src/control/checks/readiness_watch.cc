@@ -134,6 +134,7 @@ Task<void> ReadinessWatch::follow_evidence() {
             if (const auto* migration = book_.find(id)) close_gates(*migration, tables, seen);
             co_await yield();
         }
+        // A turn copies all observations and may visit every migration, so the changes of this time share one.
         co_await sleep(std::max(kShortestPause, kPausePerMigration * std::ssize(ids)), &stop_);
         co_await Notifier::wait_for_any(notifiers, version, Deadline::never(), &stop_);
     }
