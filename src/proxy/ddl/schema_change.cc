@@ -16,7 +16,6 @@
 #include "proxy/ddl/authorization.h"
 #include "proxy/ddl/key_change.h"
 #include "proxy/ddl/role_change.h"
-#include "proxy/ddl/truncate.h"
 #include "proxy/shard/shard_services.h"
 #include "schema/schema_agreement.h"
 #include "schema/schema_there.h"
@@ -352,7 +351,7 @@ Task<void> await_earlier_writes(const Work* work) {
     bool has_none = std::ranges::all_of(ended, &Status::has_value);
     // A write that went to a second node may have ended without its first copy.
     for (const auto side : routing::kSides) {
-        const bool is_quiet = co_await await_abandoned_writes(work->shard, side, by);
+        const bool is_quiet = co_await await_abandoned_writes(&work->context(), side, by);
         has_none = has_none && is_quiet;
     }
     if (has_none) co_return;

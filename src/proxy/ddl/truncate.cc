@@ -31,7 +31,7 @@ Task<std::optional<Bytes>> refusal_for_late_writes(ShardServices* shard, cql::Pr
                                                    const Phases* phases, Deadline by) {
     for (const auto side : routing::kSides) {
         if (std::ranges::count(*phases, side, routing::primary_of) == 0) continue;
-        const bool has_none = co_await await_abandoned_writes(shard, side, by);
+        const bool has_none = co_await await_abandoned_writes(&shard->context(), side, by);
         if (has_none) continue;
         co_return error_frame(version, cql::ErrorCode::overloaded,
                               fmt::format("a node of the {} cluster does not respond, and may still apply an earlier "
@@ -48,7 +48,7 @@ Task<void> follow_up_late_writes(ShardServices* shard, PlanPtr plan, const Scope
     bool has_none = true;
     for (const auto side : routing::kSides) {
         if (!has_none || plan->router->is_retired(side)) continue;
-        has_none = co_await await_abandoned_writes(shard, side, by);
+        has_none = co_await await_abandoned_writes(&shard->context(), side, by);
     }
     if (has_none) co_return;
     for (const auto scope : *scopes) {
@@ -64,15 +64,6 @@ Task<void> follow_up_late_writes(ShardServices* shard, PlanPtr plan, const Scope
 }
 
 }  // namespace
-
-Task<bool> await_abandoned_writes(ShardServices* shard, routing::Side side, Deadline by) {
-    auto& context = shard->context();
-    const bool has_none = co_await context.abandoned_writes->await_all(side, &context.cluster(side), by);
-    if (!has_none || !context.await_abandoned_writes) co_return has_none;
-    auto asking = context.await_abandoned_writes(side);
-    const bool others_have_none = co_await std::move(asking);
-    co_return others_have_none;
-}
 
 Task<void> truncate(ShardServices* shard, ClientPtr client, std::int16_t stream, std::string text, std::string keyspace,
                     cluster::Traced traced) {

@@ -11,9 +11,6 @@ namespace penumbra::proxy {
 
 class ShardServices;
 
-/// Returns false if the cluster may still apply the copy of a write that any proxy has abandoned.
-Task<bool> await_abandoned_writes(ShardServices* shard, routing::Side side, Deadline by);
-
 /// A client's TRUNCATE: through the fences of its scopes, on the primary, then on the shadow. Where the two end
 /// differently the table's resync is owed before the client is answered. `keyspace`: what completes the table's name,
 /// empty if nothing. Runs on the client's shard.

@@ -34,10 +34,10 @@ TtlChange default_ttl_change(const ClientRequest& request, ShardServices& shard)
 
 /// Whether the primary is likely to refuse the statement. If it lacks a table, the shadow has the only copy of its
 /// rows, and no resync could take a write back. Each schema that is loaded brings new plans.
-bool may_be_refused(const Plan& plan, ShardServices& shard) {
+bool may_be_refused(const Plan& plan, const ShardServices& shard) {
     if (!plan.has_tables_on_both) [[unlikely]] {
         plan.has_tables_on_both = std::ranges::all_of(routing::kSides, [&](routing::Side side) {
-            const auto schema = shard.context().cluster(side).schema();
+            const auto& schema = shard.schema_of(side);
             const auto is_there = [&](const PlanPart& part) {
                 return schema->table(part.keyspace, part.table) != nullptr;
             };

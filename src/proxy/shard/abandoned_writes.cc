@@ -4,6 +4,7 @@
 
 #include "base/inject.h"
 #include "cluster/clients.h"
+#include "proxy/shard/proxy_context.h"
 
 namespace penumbra::proxy {
 
@@ -61,6 +62,14 @@ Task<bool> AbandonedWrites::await_all(routing::Side side, cluster::Cluster* clus
     const std::lock_guard lock(mutex_);
     std::erase_if(of(side).lost, [&lost](const auto& entry) { return std::ranges::count(lost, entry) > 0; });
     co_return true;
+}
+
+Task<bool> await_abandoned_writes(const ProxyContext* context, routing::Side side, Deadline by) {
+    const bool has_none = co_await context->abandoned_writes->await_all(side, &context->cluster(side), by);
+    if (!has_none || !context->await_abandoned_writes) co_return has_none;
+    auto asking = context->await_abandoned_writes(side);
+    const bool others_have_none = co_await std::move(asking);
+    co_return others_have_none;
 }
 
 void AbandonedCopies::adopt(routing::Side side, cluster::Request& write) {

@@ -14,6 +14,8 @@
 
 namespace penumbra::proxy {
 
+struct ProxyContext;
+
 /// The unanswered copies of writes that were sent to two nodes, on all shards.
 ///
 /// The cluster has the same mutation at the same timestamp already, and every later deletion, repair or cleanup leaves
@@ -44,6 +46,9 @@ class AbandonedWrites {
     std::mutex mutex_;  // guards the rest
     std::array<OfCluster, 2> clusters_;
 };
+
+/// AbandonedWrites::await_all() on every proxy of the fleet.
+Task<bool> await_abandoned_writes(const ProxyContext* context, routing::Side side, Deadline by);
 
 /// Receives the responses to one shard's abandoned copies.
 class AbandonedCopies {

@@ -24,7 +24,6 @@ ProxyRingPtr ring_of(const ProxyOptions& options) {
 ShardServices::ShardServices(ProxyContext& context, routing::RouterPtr router)
     : context_(context),
       memory_(Shard::here().memory()),
-      router_(std::move(router)),
       write_ring_(context.recent_writes != nullptr ? &context.recent_writes->add_shard() : nullptr),
       statements_(*context.prepared, context.options.max_prepared),
       texts_(context.options.max_cached_texts),
@@ -36,6 +35,7 @@ ShardServices::ShardServices(ProxyContext& context, routing::RouterPtr router)
              .journal_demand = context.journal_demand->add_shard(),
              .recent_wall_micros = Shard::here().clock().wall_micros()},
       timestamps_(Shard::here().clock()) {
+    set_router(std::move(router));
     for (std::size_t side = 0; side < 2; ++side) {
         pools_[side] = &context.clusters[side]->pool();
         sessions_[side] = context.clusters[side]->session();
@@ -43,6 +43,11 @@ ShardServices::ShardServices(ProxyContext& context, routing::RouterPtr router)
     for (auto& one : breakers_) one = ShadowBreaker(context.options.breaker);
     std::random_device random;
     uuid_node_ = (std::uint64_t{random()} << 32) | random();
+}
+
+void ShardServices::set_router(routing::RouterPtr router) {
+    router_ = std::move(router);
+    schemas_ = {context_.clusters[0]->schema(), context_.clusters[1]->schema()};
 }
 
 Nanos ShardServices::max_hold() const {

@@ -71,7 +71,9 @@ class ShardServices {
 
     // Routes and schema.
     const routing::RouterPtr& router() const { return router_; }
-    void set_router(routing::RouterPtr router) { router_ = std::move(router); }
+    void set_router(routing::RouterPtr router);
+    /// That cluster's own schema, or null. It is as old as the router, which follows each load, and takes no lock.
+    const cql::SchemaPtr& schema_of(routing::Side side) const { return schemas_[static_cast<std::size_t>(side)]; }
     /// The cluster that answers when no table decides.
     routing::Side default_primary() const { return router_->metadata_side(); }
     /// Whether the other cluster is the primary of a migration, and so may define tables.
@@ -140,6 +142,7 @@ class ShardServices {
     Log log_{"proxy"};
     ThrottledLog throttled_log_{log_};
     routing::RouterPtr router_;
+    std::array<cql::SchemaPtr, 2> schemas_;
     schema::DefaultTtlChanges default_ttl_changes_{*context_.owed_schema};
     storage::WriteRing* const write_ring_;
     std::optional<FleetPart> fleet_;
