@@ -4,6 +4,8 @@
 #include <iterator>
 #include <utility>
 
+#include "base/inject.h"
+
 namespace penumbra::sync {
 
 Task<Status> MismatchConfirmer::read_in_order(ShapePtr shape, Suspects suspects) {
@@ -93,6 +95,20 @@ Task<Status> MismatchConfirmer::end_markers(ShapePtr shape, Suspects differing, 
             return true;
         });
     }
+    co_return ok();
+}
+
+Task<Status> MismatchConfirmer::end_expired_guesses(ShapePtr shape, Suspects moving) {
+    if (INJECT("sync.hold_expired_guess")) co_return ok();
+    auto guesses = std::make_shared<std::vector<Suspect>>();
+    for (auto& suspect : std::exchange(*moving, {})) {
+        const auto side = markers_.may_have_ended(*shape, suspect.key, suspect.primary, suspect.shadow);
+        const bool is_guess = side && markers_.has_probably_expired(*shape, suspect.key, *side);
+        (is_guess ? guesses : moving)->push_back(std::move(suspect));
+    }
+    std::ranges::sort(*guesses, [&](const auto& a, const auto& b) { return std::is_lt(shape->compare(a.key, b.key)); });
+    AWAIT_OK(end_markers(shape, guesses, moving));
+    std::ranges::move(*guesses, std::back_inserter(*moving));
     co_return ok();
 }
 

@@ -31,6 +31,8 @@ class MismatchConfirmer {
     Task<Result<Suspects>> confirm(ShapePtr shape, Suspects stable, Suspects moving);
     /// Gives the rows that confirm() found about to expire the time to do so, and forgets those that did.
     Task<Status> await_expiries(ShapePtr shape, Suspects moving);
+    /// Ends the expired copies among the rows that never stood still. A hold would report them, or copy them back.
+    Task<Status> end_expired_guesses(ShapePtr shape, Suspects moving);
 
   private:
     /// For a verify, rows that differ because a resync is late count as moving. A slow shadow can be further behind

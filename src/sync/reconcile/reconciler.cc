@@ -41,6 +41,7 @@ Task<Status> Reconciler::examine(ShapePtr shape, std::vector<RowKey> keys) {
         AWAIT_OK(confirm_and_repair(shape, stable, confirmed, pending));
         AWAIT_OK(confirmer_.await_expiries(shape, pending));
     }
+    AWAIT_OK(confirmer_.end_expired_guesses(shape, pending));
 
     if (rows_.fix == Fix::repair && !confirmed->empty()) {
         // What a gentle repair made equal is done; the rest needs a hold, together with what never stood still.
