@@ -84,6 +84,15 @@ bool lacks_tombstone(World& world, Side shadow, const Partition& partition, int 
     return copy.execute(insertion) && !copy.read("SELECT id " + from).value().rows.empty();
 }
 
+/// A shadow that lacks a row together with its tombstone only looks right. If it is in doubt, it may as well have lost
+/// the row. A repair adds the row, and `only_deletion_lost` requires its undo entry.
+bool has_its_deletions(World& world, Side shadow, const Partition& partition) {
+    const auto own = world.rows_on(shadow, partition);
+    return std::ranges::none_of(world.rows_on(other(shadow), partition), [&](int row) {
+        return !own.contains(row) && lacks_tombstone(world, shadow, partition, row);
+    });
+}
+
 /// No proxy can help the rows whose authority loses them. A shadow that has them is their only copy.
 void restart_damaged(World& world, Side side, Nanos stopped_at) {
     // A write that only one replica of three has kept would come and go with the quorum.
@@ -107,12 +116,10 @@ void restart_damaged(World& world, Side side, Nanos stopped_at) {
                                       partition->was_deleted_since(stopped_at - Seconds(1));
             // The same holds for a token range, which stands for any write while the journal is full.
             if (is_explained || owner->pending >= capacities().pending_entries) continue;
-            // A shadow that has lost a row together with its deletion only looks right. If it is in doubt, it may as
-            // well have lost just the row. A repair adds the row, and `only_deletion_lost` requires its undo entry.
-            auto& copy = world.only_copies[partition];
-            const auto is_lost_on_both = [&](int row) { return lacks_tombstone(world, other(side), *partition, row); };
-            const bool is_in_doubt = owner->sync == "unknown" && !owner->is_primary_suspect;
-            if (!is_in_doubt || std::ranges::none_of(copy.deleted_rows, is_lost_on_both)) copy.whole_on = other(side);
+            const bool is_in_doubt = (owner->sync == "unknown" && !owner->is_primary_suspect) ||
+                                     world.site(other(side)).was_killed(stopped_at, elapsed());
+            if (!is_in_doubt || has_its_deletions(world, other(side), *partition))
+                world.only_copies[partition].whole_on = other(side);
         } else {
             world.only_copies.erase(partition);
         }
@@ -123,6 +130,9 @@ void restart_damaged(World& world, Side side, Nanos stopped_at) {
 void kill_cluster(World& world, Dice& dice, Side side) {
     world.history.note(fmt::format("the {} is killed", to_string(side)));
     world.site(side).kill_all();
+    for (auto& [partition, copy] : world.only_copies) {
+        if (copy.whole_on == side && !has_its_deletions(world, side, *partition)) copy.whole_on.reset();
+    }
     begin_outage(world, dice, side, [&world, side] { world.site(side).start(); });
 }
 
