@@ -151,8 +151,11 @@ void BackgroundChecker::check_scans() {
         return migration.has_job || (migration.is_shadowed() && migration.sync != "in_step");
     };
     // A node that drops the connection of a check counts as silent, so its writes do not count as synced.
-    const bool has_fault = world_.disturbances.has_fault("source") || world_.disturbances.has_fault("target") ||
-                           world_.connections_dropped_at >= checked_at_;
+    const auto had_fault = [this](routing::Side side) {
+        return world_.disturbances.has_fault(to_string(side)) || world_.site(side).was_killed(checked_at_, elapsed());
+    };
+    const bool has_fault =
+        std::ranges::any_of(routing::kSides, had_fault) || world_.connections_dropped_at >= checked_at_;
     // A rebooted proxy knows only the tables, so it dates their last writes to its own start.
     const bool was_away = world_.has_rebooted_proxy && world_.disturbances.was_proxy_stalled_since(checked_at_);
     const bool is_unsynced = std::exchange(checked_at_, elapsed()) < cold_is_synced_at_;
