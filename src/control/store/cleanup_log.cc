@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "base/inject.h"
 #include "control/store/records.h"
 
 namespace penumbra::control {
@@ -126,7 +127,10 @@ WallMicros CleanupLog::last_of(Migration migration, WallMicros now) const {
     for (const auto& cleaned : cleaned_of(migration)) {
         const auto is_common = [&](const auto& known) {
             const auto& [keyspace, name] = known.first;
-            return cleaned.covers_table(keyspace, name) && migration.scope.covers_table(keyspace, name);
+            const bool may_have_rows = migration.scope.all_tenants() || migration.scope.splits_partitions ||
+                                       !known.second.tenant_key.empty() || INJECT("control.refuse_after_other_cleanup");
+            return may_have_rows && cleaned.covers_table(keyspace, name) &&
+                   migration.scope.covers_table(keyspace, name);
         };
         if (std::ranges::any_of(book_.tables(), is_common)) last = std::max(last, cleaned.cleaned_at);
     }
