@@ -26,10 +26,15 @@ Confirmer::Confirmer(const WatchedClusters& clusters, routing::ScopeId id, const
 }
 
 bool Confirmer::is_pending(const TableShape& shape, const RowKey& key) const {
+    const auto& is_undecided = work_.options.is_undecided;
+    return may_change(shape, key) || (is_undecided && is_undecided(resync_of(shape, key)));
+}
+
+bool Confirmer::may_change(const TableShape& shape, const RowKey& key) const {
     const auto& journal = work_.options;
     const auto row = resync_of(shape, key);
     return (journal.has_pending && journal.has_pending(row, work_.wall_micros())) ||
-           (journal.is_undecided && journal.is_undecided(row)) || (journal.has_follow_up && journal.has_follow_up(row));
+           (journal.owes_resync && journal.owes_resync(row)) || (journal.has_follow_up && journal.has_follow_up(row));
 }
 
 Task<Status> Confirmer::settle(ShapePtr shape, RowKey key) {

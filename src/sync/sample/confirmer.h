@@ -20,6 +20,8 @@ class Confirmer {
     Work& work() { return work_; }
     /// Whether the journal has a write that may explain a difference of this row.
     bool is_pending(const TableShape& shape, const RowKey& key) const;
+    /// The same without the rejected writes, which the shadow will not get by itself.
+    bool may_change(const TableShape& shape, const RowKey& key) const;
     /// Waits for the requests and the pending writes of the row.
     Task<Status> settle(ShapePtr shape, RowKey key);
     /// Reads the rows until they stand still. The report has their differences. Errc::conflict if a pending write may

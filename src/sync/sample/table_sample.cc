@@ -103,7 +103,7 @@ Task<Status> TableSample::confirm(Suspicion suspicion) {
     if (!scope || scope->primary != suspicion.row.primary()) co_return ok();
     CO_TRY(auto shape, context_.clusters.shape_of(shape_->table().keyspace, shape_->table().name, *scope));
     Confirmer confirmer(context_.clusters, id, *scope, pass_.reads.options, context_.ask_journal, pass_.reads.stop);
-    if (confirmer.is_pending(*shape, suspicion.row.outline.key)) co_return ok();
+    if (confirmer.may_change(*shape, suspicion.row.outline.key)) co_return ok();
     auto judged = co_await judge(&confirmer, std::move(shape), std::move(suspicion));
     // A row that clients or the replay keep busy tells nothing.
     if (!judged && (judged.error().code == Errc::conflict || judged.error().code == Errc::overloaded)) co_return ok();
@@ -123,6 +123,13 @@ Task<Status> TableSample::judge(Confirmer* confirmer, ShapePtr shape, Suspicion 
         suspicion.narrow(later);
     }
     if (!suspicion.is_lacking()) co_return ok();
+    if (confirmer->is_pending(*shape, row.outline.key)) {
+        // A rejected write explains a difference between the clusters, but none between the replicas of the shadow.
+        if (suspicion.is_on_primary && has_other_replica() && !confirmer->may_change(*shape, row.outline.key) &&
+            !INJECT("sync.excuse_replica_by_rejected_write"))
+            losses_.push_back({row, false, true, may_be_hinted(row)});
+        co_return ok();
+    }
 
     // This read may repair the replica, so it comes last.
     const std::vector<RowKey> keys(1, row.outline.key);
