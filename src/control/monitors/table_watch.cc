@@ -110,7 +110,12 @@ TableRecord::Origin TableWatch::origin_of(const TableName& name, const TableReco
         // The rows of its tenants there may be the only sign that they have moved.
         return migration.sync.is_unconfirmed && (!scope.all_tenants() || backup_may_lack_it);
     };
-    return std::ranges::any_of(book_.all(), may_have_it) ? own : foreign;
+    // The backup may also lack the migration that has the table.
+    const auto& unconfirmed = book_.service.unconfirmed;
+    const bool may_have_moved = backup_may_lack_it && schemas_[0] && schemas_[0]->has_keyspace(name.first) &&
+                                (unconfirmed.contains("") || unconfirmed.contains(name.first)) &&
+                                !INJECT("control.disown_table_of_lost_migration");
+    return may_have_moved || std::ranges::any_of(book_.all(), may_have_it) ? own : foreign;
 }
 
 void TableWatch::list_tables() {
