@@ -111,3 +111,15 @@ def test_replay_without_serving(without_table: Penumbra, both, keyspace) -> None
     assert ran.returncode == 0, ran.stderr
     assert "nothing is pending any more" in ran.stdout
     assert rows_of(source, keyspace) == rows_of(target, keyspace)
+
+
+@pytest.mark.slow
+def test_a_level_above_the_replication_factor_leaves_nothing_pending(penumbra, both, keyspace, connect) -> None:
+    for session in both:
+        session.execute("CREATE TABLE t (k int PRIMARY KEY, v text)", timeout=60)
+    process = penumbra("--phase", "shadow_sync", "--shadow-consistency", "two")
+    connect(process).execute(f"INSERT INTO {keyspace}.t (k, v) VALUES (1, 'one replica')")
+    process.settled(within=20)
+    assert set_aside(process) == []
+    assert len(rows_of(both[1], keyspace)) == 1
+    assert rows_of(both[0], keyspace) == rows_of(both[1], keyspace)

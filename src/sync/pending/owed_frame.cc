@@ -16,6 +16,23 @@ Result<BytesView> translated(const OwedStatement& statement, const std::vector<B
                 "a pending write uses the prepared id " + to_hex(ours) + ", whose text was not stored");
 }
 
+Result<cql::ParametersView> parameters_of(const cql::FrameView& frame) {
+    switch (frame.header.opcode) {
+        case cql::Opcode::query: {
+            TRY(const auto query, cql::decode_query(frame));
+            return query.parameters;
+        }
+        case cql::Opcode::execute: {
+            TRY(const auto execute, cql::decode_execute(frame));
+            return execute.parameters;
+        }
+        default: {
+            TRY(const auto batch, cql::decode_batch(frame));
+            return batch.parameters;
+        }
+    }
+}
+
 }  // namespace
 
 Result<Bytes> translate_frame(const OwedStatement& statement, const std::vector<Bytes>& ids) {
@@ -49,23 +66,22 @@ bool is_scattered(const OwedStatement& statement) {
     if (statement.for_both) return true;
     const auto frame = cql::view_frame(statement.frame, cql::Direction::request);
     if (!frame) return false;
-    const auto level = [&]() -> Result<cql::Consistency> {
-        switch (frame.value().header.opcode) {
-            case cql::Opcode::query: {
-                TRY(const auto query, cql::decode_query(frame.value()));
-                return query.parameters.consistency;
-            }
-            case cql::Opcode::execute: {
-                TRY(const auto execute, cql::decode_execute(frame.value()));
-                return execute.parameters.consistency;
-            }
-            default: {
-                TRY(const auto batch, cql::decode_batch(frame.value()));
-                return batch.parameters.consistency;
-            }
-        }
-    }();
-    return level && !cql::is_majority(level.value());
+    const auto parameters = parameters_of(frame.value());
+    return parameters && !cql::is_majority(parameters.value().consistency);
+}
+
+std::optional<Bytes> for_fewer_replicas(BytesView request) {
+    const auto frame = cql::view_frame(request, cql::Direction::request);
+    if (!frame) return std::nullopt;
+    const auto parameters = parameters_of(frame.value());
+    if (!parameters) return std::nullopt;
+    const auto level = parameters.value().consistency;
+    if (level != cql::Consistency::two && level != cql::Consistency::three) return std::nullopt;
+    cql::FrameEdit edit(frame.value());
+    edit.replace_consistency(parameters.value(), cql::Consistency::all);
+    Bytes out;
+    edit.append_to(out);
+    return out;
 }
 
 Status answer_of(BytesView reply) {

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <optional>
 #include <vector>
 
 #include "base/bytes.h"
@@ -14,6 +15,10 @@ Result<Bytes> translate_frame(const OwedStatement& statement, const std::vector<
 
 /// Whether the primary may have it on one replica alone: it was written at ONE, say, or its fate is not known.
 bool is_scattered(const OwedStatement& statement);
+
+/// The request at ALL if its level is TWO or THREE, and nothing otherwise. A keyspace with fewer replicas never reaches
+/// those levels. In any other keyspace, ALL is at least as strict.
+std::optional<Bytes> for_fewer_replicas(BytesView request);
 
 /// Ok for any answer but ERROR, which is Errc::server with its code.
 Status answer_of(BytesView reply);

@@ -18,10 +18,6 @@ constexpr int kPrepareAttempts = 4;
 /// A slower write may have an expiry that a comparison reports.
 constexpr Nanos kPromptWrite = Seconds(3);
 
-bool is_unprepared_error(const Error& error) {
-    return error.code == Errc::server && error.detail == static_cast<std::int32_t>(cql::ErrorCode::unprepared);
-}
-
 }  // namespace
 
 void note_written(const Evidence& evidence, const Item& item, std::uint8_t sides) {
@@ -89,7 +85,14 @@ Task<Result<Acceptance>> Executor::exchange(const Transmission* request, const G
         if (const auto accepted = Acceptance::of(reply)) co_return *accepted;
         const auto response = reply ? answer_of(reply.value()) : Status(fail(reply.error()));
         if (response) co_return fail(Errc::malformed, "the response to a write is neither a result nor an error");
-        if (!is_unprepared_error(response.error()) || attempt == kPrepareAttempts) co_return fail(response.error());
+        if (cql::has_code(response.error(), cql::ErrorCode::unavailable) && !INJECT("sync.insist_on_replicas")) {
+            if (auto at_all = for_fewer_replicas(statement.frame)) {
+                statement.frame = std::move(*at_all);
+                continue;
+            }
+        }
+        if (!cql::has_code(response.error(), cql::ErrorCode::unprepared) || attempt >= kPrepareAttempts)
+            co_return fail(response.error());
     }
 }
 
