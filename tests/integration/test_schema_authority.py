@@ -70,6 +70,21 @@ def test_no_verify_proves_a_shadow_without_a_renamed_table(penumbra, both, keysp
 
 
 @pytest.mark.slow
+def test_a_delete_spares_the_only_copy_of_a_dropped_table(penumbra, connect, both, keyspace) -> None:
+    create_tables(both, ITEMS, "CREATE TABLE users (tenant text PRIMARY KEY)")
+    both[0].execute(FILL)
+    process = penumbra(*FLAGS)
+    move_keyspace(process, keyspace, "shadow_sync")
+    app = application(connect, process, keyspace)
+    app.execute("DELETE FROM items WHERE tenant = 'acme' AND id = 1")
+    create_tables(both[:1], "DROP TABLE items")
+    eventually(lambda: known_tables(app, keyspace) == {"users"}, "the application hears of the DROP")
+    with pytest.raises(InvalidRequest, match="items"):
+        app.execute("DELETE FROM items WHERE tenant = 'acme' AND id = 2")
+    assert rows(both[1], "SELECT id FROM items WHERE tenant = 'acme'") == [(2,), (3,), (4,)]
+
+
+@pytest.mark.slow
 def test_an_authority_that_was_away_gets_every_change(penumbra, connect, both, target, keyspace) -> None:
     create_tables(both, ITEMS)
     both[0].execute(FILL)
