@@ -7,7 +7,6 @@
 #include "base/assert.h"
 #include "base/inject.h"
 #include "base/plural.h"
-#include "sync/evidence/recent_writes.h"
 
 namespace penumbra::control {
 
@@ -33,16 +32,6 @@ auto largest_of(std::map<Extent::TableName, std::uint64_t> tables) {
     const auto rows_of = [](const auto& table) { return table.second; };
     while (tables.size() > kKept) tables.erase(std::ranges::min_element(tables, {}, rows_of));
     return tables;
-}
-
-/// Whether a cluster is known to have synced the rows from before the shadowing by that time. A verify and a planned
-/// switch show that it was running.
-bool has_synced_originals(const Migration& migration, WallMicros by) {
-    const auto synced_at = migration.shadow_since.value_or(0) + Micros(Seconds(sync::RecentWrites::kWindow)).count();
-    const auto is_between = [&](WallMicros time) { return synced_at <= time && time < by; };
-    const auto& record = migration.sync;
-    return (record.full_verify && is_between(record.full_verify->finished_at)) ||
-           (migration.last_switch && !record.failed_over_at && is_between(migration.last_switch->at));
 }
 
 bool has_whole_table(const Extent& rows) {
@@ -220,8 +209,8 @@ class Transition {
                    restart.rows};
         if (!restart.why.empty()) loss.why = restart.why;
         // Whole tables stand for its last writes, which include older rows only at the start of the shadowing.
-        loss.is_of_old_rows = has_whole_table(restart.rows) && !has_synced_originals(migration_, now_) &&
-                              restart.synced_until <= migration_.shadow_since.value_or(0);
+        loss.is_of_old_rows =
+            has_whole_table(restart.rows) && restart.synced_until <= migration_.shadow_since.value_or(0);
         doubt(loss);
         if (restart.rows.is_all()) return;
         loss.is_of_old_rows = false;

@@ -124,6 +124,7 @@ void RestartWatch::judge(routing::Side side, const NodeStarts& answer, SteadyTim
     } else if (recent_ != nullptr && awaited.hosts.empty() && book_.is_service_stored()) {
         // Until a restart is stored, the next process would find it again.
         recent_->mark_synced(side, asked_at);
+        note_synced(side, asked_at);
     } else if (recent_ != nullptr) {
         recent_->mark_running(side, asked_at);
     }
@@ -139,6 +140,19 @@ void RestartWatch::retain(routing::Side side, bool is_urgent) {
     if (recent_ == nullptr || (!is_urgent && now < of(side).retained_at + kCheckInterval)) return;
     of(side).retained_at = now;
     recent_->retain(side);
+}
+
+void RestartWatch::note_synced(routing::Side side, SteadyTime running_at) {
+    const auto& clock = Shard::here().clock();
+    const auto age = clock.now() - running_at + Seconds(sync::RecentWrites::kWindow);
+    const auto until = clock.wall_micros() - std::chrono::ceil<Micros>(age).count();
+    auto& stored = book_.service.synced_until[static_cast<std::size_t>(side)];
+    const auto is_passed = [&](const auto& one) {
+        const auto since = one.second.shadow_since;
+        return since && stored <= *since && *since < until;
+    };
+    const bool was_clock_ahead = stored > clock.wall_micros();
+    if (was_clock_ahead || std::ranges::any_of(book_.all(), is_passed)) stored = until;
 }
 
 void RestartWatch::doubt(routing::Side side, const Exposure& exposure, std::size_t nodes) {
@@ -161,12 +175,6 @@ void RestartWatch::doubt(routing::Side side, const Exposure& exposure, std::size
     const sync::WrittenRows written(names, last, whole_tables);
     const sync::WrittenRows witnesses(names, newest);
 
-    // `since` begins at the start of this process, which proves nothing. A Moment is rounded to seconds.
-    WallMicros synced_until = 0;
-    if (recent_ != nullptr && unsynced.since > recent_->moment_of(SteadyTime()))
-        synced_until =
-            Shard::here().clock().wall_micros() - Micros(Seconds(recent_->now() - unsynced.since + 1)).count();
-
     std::size_t affected = 0;
     for (const auto& [id, migration] : book_.all()) {
         const auto is_reached = [&scope = migration.scope](const auto& range) {
@@ -174,7 +182,7 @@ void RestartWatch::doubt(routing::Side side, const Exposure& exposure, std::size
         };
         if (!routing::is_shadowed(migration.phase) || std::ranges::none_of(exposure.ranges, is_reached)) continue;
         event::ClusterRestarted restart{side, exposure.within(written.of(id, migration.scope))};
-        restart.synced_until = synced_until;
+        restart.synced_until = book_.service.synced_until[static_cast<std::size_t>(side)];
         restart.witnesses = exposure.within(witnesses.of(id, migration.scope)) - restart.rows;
         // A difference that has another explanation says nothing about older files.
         if (const auto doubted = migration.sync.doubts.rows(); !doubted.is_all() && !restart.witnesses.empty()) {

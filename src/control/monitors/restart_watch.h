@@ -54,6 +54,8 @@ class RestartWatch {
     /// `asked_at` is the time at which the nodes that answered were running.
     void judge(routing::Side side, const NodeStarts& answer, SteadyTime asked_at, bool was_watched);
     void retain(routing::Side side, bool is_urgent);
+    /// Stores that the cluster has synced the rows from before a shadowing, which no record of writes has.
+    void note_synced(routing::Side side, SteadyTime running_at);
     void doubt(routing::Side side, const Exposure& exposure, std::size_t nodes);
     std::set<TableName> tables() const;
     /// Those with a table of a shadowed migration.

@@ -69,6 +69,8 @@ ServiceRecord service_from(const json::value& in) {
     }
     if (const auto* hosts = in.as_object().if_contains("hosts"))
         record.hosts = json::value_to<decltype(record.hosts)>(*hosts);
+    if (const auto* synced = in.as_object().if_contains("synced_until"))
+        record.synced_until = json::value_to<decltype(record.synced_until)>(*synced);
     if (const auto* replicas = in.as_object().if_contains("replicas"))
         record.replicas = json::value_to<decltype(record.replicas)>(*replicas);
     if (const auto* rings = in.as_object().if_contains("rings")) {
@@ -111,6 +113,7 @@ RowChange service_note(const ServiceRecord& record) {
         {"restored", record.was_restored},
         {"default_rows", json::array(record.has_default_rows.begin(), record.has_default_rows.end())},
         {"hosts", json::value_from(record.hosts)},
+        {"synced_until", json::value_from(record.synced_until)},
         {"replicas", json::value_from(record.replicas)},
         {"rings", std::move(rings)},
         {"inherited_ddl", json::array(record.inherited_ddl.begin(), record.inherited_ddl.end())},

@@ -447,9 +447,14 @@ TEST(ShadowState, OnlyAnEarlyRestartMayCostTheRowsFromBeforeTheShadowing) {
     const auto doubts_old_rows = [](const State& state) {
         return std::ranges::any_of(state.migration.sync.doubts, &Doubt::is_of_old_rows);
     };
-    constexpr WallMicros kMinute = Micros(Seconds(60)).count();
-    EXPECT_TRUE(doubts_old_rows(after_letters({"source_lost_a"}, proven(), kMinute)));
-    EXPECT_FALSE(doubts_old_rows(after_letters({"verify", "clean", "source_lost_a"}, proven(), kMinute)));
+    const auto restarted = [](WallMicros synced_after_start) {
+        auto state = proven();
+        const auto synced_until = state.migration.shadow_since.value() + synced_after_start;
+        apply(state.migration, event::ClusterRestarted{.rows = table(0), .synced_until = synced_until}, 50);
+        return state;
+    };
+    EXPECT_TRUE(doubts_old_rows(restarted(0)));
+    EXPECT_FALSE(doubts_old_rows(restarted(1)));
     EXPECT_FALSE(doubts_old_rows(after_letters({"journal_lost"}, proven(), 50)));
 }
 
