@@ -111,7 +111,10 @@ void RowWatch::update_scopes(const cql::Schema& schema) {
         if (known != before.end() && known->second.scope != scope.scope) edited.insert(id);
     }
     const auto is_obsolete = [&](routing::ScopeId id, const Checkpoint::TableName& name) {
-        return !scopes_.contains(id) || edited.contains(id) || schema.table(name.first, name.second) == nullptr;
+        // The records of a scope that waits say for how long its rows have not been checked.
+        const auto& kept = INJECT("sync.restart_overdue_time") ? scopes_ : all;
+        return !kept.contains(id) || edited.contains(id) || !kept.at(id).scope.covers_table(name.first, name.second) ||
+               schema.table(name.first, name.second) == nullptr;
     };
     options_.evidence.key_only_rows->forget_if(is_obsolete);
     options_.evidence.cell_removals->forget_if([&](routing::ScopeId id, const Checkpoint::TableName& name) {
