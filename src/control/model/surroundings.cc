@@ -271,7 +271,10 @@ MakeMover sync_movers(std::vector<MoverShard> shards, sync::LiveTraffic& traffic
                 auto guesses = unknown_ttls_of(order.migration, options.evidence);
                 if (!is_resumed) pair.unknown_timestamp = begin_guesses(order.migration, guesses);
                 if (!INJECT("control.copy_unlisted_guess")) options.copied_side = copied;
-                if (options.is_preloaded) scan.lessor = nullptr;  // A member would not know.
+                // Cells keep their timestamps, but a copy would overwrite the shadow's lists and counters.
+                const bool only_adds = order.migration.sync.has_only_copy && !INJECT("control.copy_over_only_copy");
+                if (only_adds) options.treatment = sync::Treatment::add;
+                if (options.is_preloaded || only_adds) scan.lessor = nullptr;  // A member would not know.
                 return std::make_unique<MoverOf<sync::Copy>>(std::move(guesses), std::move(pair), std::move(options),
                                                              std::move(scan));
             }
