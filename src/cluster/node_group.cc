@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "base/capacities.h"
+#include "base/inject.h"
 #include "cluster/pool.h"
 #include "cluster/table_route.h"
 #include "cql/protocol/error_message.h"
@@ -339,6 +340,8 @@ void NodeGroup::attempt_failed(const Error& why, std::int32_t shard, Nanos least
         open_missing();
         return;
     }
+    // The long pause of an outage would keep refusing a user whom the node gets a moment after its return.
+    if (is_refusal(why) && !is_refusal(last_error_) && !INJECT("cluster.refuse_for_outage_pause")) failures_ = 0;
     last_error_ = why;
     if (key_.login && cql::has_code(why, cql::ErrorCode::bad_credentials)) pool_.login_refused().notify();
     // A keyspace that does not exist is the request's error, not the node's: no pause, or a later CREATE would wait for
