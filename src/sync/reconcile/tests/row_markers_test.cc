@@ -216,6 +216,17 @@ TEST_F(RowMarkersTest, AResyncEndsOnlyAKnownGuess) {
     EXPECT_FALSE(on_source.is_there() || on_target.is_there());
 }
 
+TEST_F(RowMarkersTest, AnExpiredGuessIsNoDifferenceWhileItsPartitionAwaitsAResync) {
+    options.is_undecided = [](const OwedResync&) { return true; };
+    const KeyOnlyRows::Guess guess{routing::Side::target, 1};
+    options.evidence.key_only_rows->add(routing::ScopeId(1), *seen(), {key}, 0, guess);
+    options.evidence.observations->add({Observation::Kind::marker_ttl, "ks", "seen"}, kShadowed);
+    on_target.marker = 1;
+    const auto report = examine(routing::Side::source, Fix::repair);
+    EXPECT_EQ(report.differences, 0U);
+    EXPECT_FALSE(on_target.is_there());
+}
+
 TEST_F(RowMarkersTest, AnEndAtALateTimestampIsAStray) {
     const auto has_stray = [this] {
         std::int64_t now = 0;
