@@ -8,6 +8,7 @@
 
 #include "base/inject.h"
 #include "control/store/records.h"
+#include "cql/types/value.h"
 
 namespace penumbra::control {
 
@@ -51,11 +52,35 @@ bool allows_pattern(const std::vector<routing::TablePattern>& allow, std::string
     return allow.empty() || std::ranges::any_of(allow, includes);
 }
 
+/// The type in TableRecord::tenant_key. Null if it is no built-in one.
+cql::TypePtr tenant_type_of(const TableRecord& table) {
+    const auto text = std::string_view(table.tenant_key).substr(table.tenant_key.find(':') + 1);
+    auto type = cql::parse_type(text.substr(0, text.find(':')), {}, cql::no_udts);
+    return type ? std::move(type).value() : nullptr;
+}
+
+/// Whether two spellings name the same rows in every table.
+bool is_same_tenant(const std::string& one, const std::string& other, const TableRecords& tables) {
+    if (one == other) return true;
+    if (spelling_key(one) != spelling_key(other) || INJECT("control.compare_cleaned_spelling")) return false;
+    return std::ranges::all_of(tables, [&](const auto& table) {
+        if (table.second.tenant_key.empty()) return true;
+        const auto type = tenant_type_of(table.second);
+        if (!type) return false;
+        const auto first = cql::from_text(*type, one);
+        const auto second = cql::from_text(*type, other);
+        return !first || (second && first.value() == second.value());
+    });
+}
+
 /// Whether other migrations have all the rows that the cleanup deleted.
-bool leaves_out(const routing::Scope& scope, const routing::Scope& cleaned) {
+bool leaves_out(const routing::Scope& scope, const routing::Scope& cleaned, const TableRecords& tables) {
     const auto is_spared = [&](const auto& pattern) { return std::ranges::count(cleaned.deny, pattern) > 0; };
     return std::ranges::any_of(scope.except, [&](const routing::Scope& other) {
-        const auto is_named = [&](const std::string& tenant) { return std::ranges::count(other.tenants, tenant) > 0; };
+        const auto is_named = [&](const std::string& tenant) {
+            return std::ranges::any_of(other.tenants,
+                                       [&](const auto& one) { return is_same_tenant(tenant, one, tables); });
+        };
         const auto is_allowed = [&](const auto& pattern) { return allows_pattern(other.allow, pattern.text()); };
         const bool has_tables =
             cleaned.allow.empty() ? allows_pattern(other.allow, "*.*") : std::ranges::all_of(cleaned.allow, is_allowed);
@@ -113,7 +138,7 @@ std::vector<routing::Scope> CleanupLog::cleaned_of(const Migration& migration) c
         // A scope of all tenants has left out the migrations before it.
         const bool was_left_out = scope.all_tenants() && migration.id < id;
         if (was_left_out || timestamp > migration.shadow_since || !by_spelling_keys(scope).overlaps(own) ||
-            leaves_out(migration.scope, scope))
+            leaves_out(migration.scope, scope, book_.tables()))
             continue;
         cleaned.emplace_back(scope).cleaned_at = timestamp;
     }
