@@ -340,7 +340,8 @@ void NodeGroup::attempt_failed(const Error& why, std::int32_t shard, Nanos least
         open_missing();
         return;
     }
-    // The long pause of an outage would keep refusing a user whom the node gets a moment after its return.
+    // A refusal shows that the node is up, so NodeGroup resets the backoff of the outage. A pending CREATE ROLE may
+    // make the login valid a moment later.
     if (is_refusal(why) && !is_refusal(last_error_) && !INJECT("cluster.refuse_for_outage_pause")) failures_ = 0;
     last_error_ = why;
     if (key_.login && cql::has_code(why, cql::ErrorCode::bad_credentials)) pool_.login_refused().notify();

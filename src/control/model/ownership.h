@@ -66,8 +66,8 @@ struct ServiceRecord {
     std::array<bool, 2> has_default_rows = {};
     /// By Side: when each node last started, by its host id.
     std::array<std::map<std::string, std::int64_t>, 2> node_starts = {};
-    /// By Side: the cluster has synced its writes from before this time. It only advances past the start of a
-    /// shadowing.
+    /// By Side: the cluster has synced its writes from before this time. RestartWatch advances the time only when
+    /// it passes the start of a shadowing.
     std::array<WallMicros, 2> synced_until = {};
     /// By Side: the host ids of the last check, without those that have handed their rows over.
     std::array<std::set<std::string>, 2> hosts = {};

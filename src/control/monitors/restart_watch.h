@@ -54,7 +54,7 @@ class RestartWatch {
     /// `asked_at` is the time at which the nodes that answered were running.
     void judge(routing::Side side, const NodeStarts& answer, SteadyTime asked_at, bool was_watched);
     void retain(routing::Side side, bool is_urgent);
-    /// Stores that the cluster has synced the rows from before a shadowing, which no record of writes has.
+    /// Advances ServiceRecord::synced_until. RecentWrites has no record of the writes from before a shadowing.
     void note_synced(routing::Side side, SteadyTime running_at);
     void doubt(routing::Side side, const Exposure& exposure, std::size_t nodes);
     std::set<TableName> tables() const;

@@ -111,7 +111,7 @@ void RowWatch::update_scopes(const cql::Schema& schema) {
         if (known != before.end() && known->second.scope != scope.scope) edited.insert(id);
     }
     const auto is_obsolete = [&](routing::ScopeId id, const Checkpoint::TableName& name) {
-        // The records of a scope that waits say for how long its rows have not been checked.
+        // RowWatch keeps the records of a waiting scope. They have the time of its last check.
         const auto& kept = INJECT("sync.restart_overdue_time") ? scopes_ : all;
         return !kept.contains(id) || edited.contains(id) || !kept.at(id).scope.covers_table(name.first, name.second) ||
                schema.table(name.first, name.second) == nullptr;
