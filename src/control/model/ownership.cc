@@ -53,6 +53,12 @@ TableRecord record_of(const TableName& name, const TableRecord& before, const Sc
     return record;
 }
 
+cql::TypePtr tenant_type_of(const TableRecord& record) {
+    const auto text = std::string_view(record.tenant_key).substr(record.tenant_key.find(':') + 1);
+    auto type = cql::parse_type(text.substr(0, text.find(':')), {}, cql::no_udts);
+    return type ? std::move(type).value() : nullptr;
+}
+
 bool knows_target_table(const TableRecord& record, const TableName& name, const Schemas& schemas) {
     const auto* table = table_in(schemas[1], name);
     return table != nullptr && is_same_table(record.identity[1], *table);

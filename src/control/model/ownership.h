@@ -88,6 +88,9 @@ struct ServiceRecord {
 TableRecord record_of(const TableName& name, const TableRecord& before, const Schemas& schemas,
                       const routing::TenantColumns& columns, bool may_change_key);
 
+/// The type in TableRecord::tenant_key. Null if it is no built-in one.
+cql::TypePtr tenant_type_of(const TableRecord& record);
+
 /// Whether the record is of the table that the target has now.
 bool knows_target_table(const TableRecord& record, const TableName& name, const Schemas& schemas);
 

@@ -52,13 +52,6 @@ bool allows_pattern(const std::vector<routing::TablePattern>& allow, std::string
     return allow.empty() || std::ranges::any_of(allow, includes);
 }
 
-/// The type in TableRecord::tenant_key. Null if it is no built-in one.
-cql::TypePtr tenant_type_of(const TableRecord& table) {
-    const auto text = std::string_view(table.tenant_key).substr(table.tenant_key.find(':') + 1);
-    auto type = cql::parse_type(text.substr(0, text.find(':')), {}, cql::no_udts);
-    return type ? std::move(type).value() : nullptr;
-}
-
 /// Whether two spellings name the same rows in every table.
 bool is_same_tenant(const std::string& one, const std::string& other, const TableRecords& tables) {
     if (one == other) return true;
