@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/inject.h"
 #include "routing/own_tables.h"
 
 namespace penumbra::routing {
@@ -49,7 +50,9 @@ SchemaCombiner::Combined SchemaCombiner::combine(const Input& input) {
     if (is_whole_.size() > input.unchanged) scopes_.reset();
     if (!input.metadata || !input.other) return {input.metadata ? input.metadata : input.other};
     if (input.metadata != metadata_ || input.other != other_ || input.tenant_column != tenant_column_) compare(input);
-    if (!differing_ || !follow_migrations(input)) return combined_;
+    if (!differing_) return combined_;
+    const bool has_other_closures = follow_closures(input);
+    if (!follow_migrations(input) && !has_other_closures) return combined_;
     auto borrowed = choose(input);
     if (borrowed.keyspaces.empty()) {
         combined_ = {metadata_};
@@ -94,6 +97,20 @@ void SchemaCombiner::compare(const Input& input) {
     if (depends_on_tenants_ || !differing->tables().empty()) differing_ = std::move(differing);
 }
 
+bool SchemaCombiner::follow_closures(const Input& input) {
+    decltype(lagging_) lagging;
+    for (const auto& closed : input.closed) {
+        const auto side = closed.rows == ClosedTable::Rows::on_source ? Side::source : Side::target;
+        const bool is_lag = closed.rows == ClosedTable::rows_on(side) && closed.indexed_column.empty();
+        if (!is_lag || INJECT("routing.plan_by_lagging_schema")) continue;
+        for (const auto* table : differing_->tables()) {
+            if (closed.keyspace == table->keyspace && (closed.table.empty() || closed.table == table->name))
+                lagging.emplace(side, table);
+        }
+    }
+    return std::exchange(lagging_, lagging) != lagging;
+}
+
 bool SchemaCombiner::follow_migrations(const Input& input) {
     bool has_changed = !scopes_;
     if (!scopes_) {
@@ -107,14 +124,25 @@ bool SchemaCombiner::follow_migrations(const Input& input) {
         has_changed = true;
     }
     standings_.resize(input.routes.size());
+    const bool tenants_matter = depends_on_tenants_ || !lagging_.empty();
     for (std::size_t at = 0; at < input.routes.size(); ++at) {
         const auto phase = input.routes[at].route.phase;
         auto standing = Standing::irrelevant;
-        if (primary_of(phase) != input.metadata_side && (depends_on_tenants_ || is_whole_[at]))
+        if (primary_of(phase) != input.metadata_side && (tenants_matter || is_whole_[at]))
             standing = phase == Phase::target_only ? Standing::complete : Standing::other_is_primary;
         has_changed |= std::exchange(standings_[at], standing) != standing;
     }
     return has_changed;
+}
+
+Side SchemaCombiner::author_of(const cql::Table& table, const Router& router) const {
+    const auto own = router.metadata_side();
+    if (!metadata_->table(table.keyspace, table.name))
+        return router.has_rows_on(other(own), table.keyspace, table.name) ? other(own) : own;
+    const auto usual = primary_of(router.table(table.keyspace, table.name).others().phase);
+    const bool is_replaced =
+        lagging_.contains({usual, &table}) && router.has_rows_on(other(usual), table.keyspace, table.name);
+    return is_replaced ? other(usual) : usual;
 }
 
 BorrowedSchema SchemaCombiner::choose(const Input& input) const {
@@ -122,10 +150,7 @@ BorrowedSchema SchemaCombiner::choose(const Input& input) const {
     const Router router(Epoch(0), only(input.metadata_side), scopes_, {input.routes.begin(), input.routes.end()}, {});
     BorrowedSchema borrowed;
     for (const auto* table : differing_->tables()) {
-        const bool is_borrowed = metadata_->table(table->keyspace, table->name)
-                                     ? primary_of(router.table(table->keyspace, table->name).others().phase) == side
-                                     : router.has_rows_on(side, table->keyspace, table->name);
-        if (!is_borrowed) continue;
+        if (author_of(*table, router) != side) continue;
         borrowed.tables.emplace(table->keyspace, table->name);
         borrowed.keyspaces.insert(table->keyspace);
     }

@@ -37,7 +37,7 @@ routing::SchemaCombiner::Combined RouterBuilder::schema_of(const Input& input,
                                                            std::size_t unchanged) {
     const auto side = availability.stand_in.value_or(routing::primary_of(input.default_phase));
     return schemas_.combine({side, input.schema(side), input.schema(routing::other(side)), input.tenant_column, routes,
-                             std::move(scope), unchanged});
+                             std::move(scope), unchanged, input.closures.tables});
 }
 
 routing::RouterPtr RouterBuilder::build(const Input& input) {

@@ -90,14 +90,11 @@ sync::Footprint footprint_of(const ClientRequest& request, const WriteOutcome& o
     return footprint;
 }
 
-void encode_default_ttls(std::span<const Piece> pieces, const cql::Schema* primary, Bytes& head) {
+void encode_default_ttls(std::span<const Piece> pieces, Bytes& head) {
     head.clear();
     for (const auto& piece : pieces) {
         for (const auto& part : piece.plan->parts) {
-            if (!part.default_ttl) continue;
-            const auto* table = primary != nullptr ? primary->table(part.keyspace, part.table) : nullptr;
-            const auto ttl = table != nullptr ? table->default_ttl : *part.default_ttl;
-            sync::DefaultTtls::append(head, part.keyspace, part.table, ttl);
+            if (part.default_ttl) sync::DefaultTtls::append(head, part.keyspace, part.table, *part.default_ttl);
         }
     }
 }

@@ -33,9 +33,7 @@ sync::Effect effect_of(const ClientRequest& request, const WriteOutcome& outcome
 sync::Footprint footprint_of(const ClientRequest& request, const WriteOutcome& outcome);
 
 /// Replaces `head` with the default TTLs of the pieces' tables: see sync::DefaultTtls.
-/// `primary` is the schema of the cluster that got the write, or null. A plan has only the source's default TTL if both
-/// clusters serve its table.
-void encode_default_ttls(std::span<const Piece> pieces, const cql::Schema* primary, Bytes& head);
+void encode_default_ttls(std::span<const Piece> pieces, Bytes& head);
 
 /// A slice of a table, or all of it. It stands for a write when the journal has no room.
 struct RingRange {

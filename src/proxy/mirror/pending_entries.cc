@@ -127,9 +127,7 @@ void PendingEntries::on_intent(Result<journal::EntryId> appended) {
 void PendingEntries::append(PendingForm form, const WriteOutcome& outcome) {
     progress_.state = Owing::appending;
     progress_.primary = outcome.primary;
-    const bool is_on_target =
-        routing::primary_of(request_.phase) == routing::Side::target && !INJECT("proxy.store_source_default_ttl");
-    encode_default_ttls(request_.pieces, is_on_target ? shard_.schema_of(routing::Side::target).get() : nullptr, head_);
+    encode_default_ttls(request_.pieces, head_);
     if (form == PendingForm::rows || form == PendingForm::lists) footprint_of(request_, outcome).append_to(head_);
     const bool is_repeated = (outcome.primary.outcome == LegOutcome::ok || form == PendingForm::for_both) &&
                              form != PendingForm::rows && !shard_.journal_is_full();

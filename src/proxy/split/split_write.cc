@@ -30,7 +30,7 @@ Bytes batch_record(const SplitRequest& request, const WriteParts& parts, sync::A
     const auto for_source = parts.frame_for(Side::source, list_writes);
     const auto for_target = parts.frame_for(Side::target, list_writes);
     Bytes record;
-    encode_default_ttls(request.pieces, nullptr, record);
+    encode_default_ttls(request.pieces, record);
     sync::encode_owed_batch(accepted, partitions, for_source, for_target, list_writes, record);
     return record;
 }

@@ -29,13 +29,14 @@ class SchemaCombinerTest : public ::testing::Test {
         const auto scope = [this](std::size_t at) -> const Scope& { return scopes[at]; };
         const auto from_source = side == Side::source;
         return combiner.combine({side, from_source ? source : target, from_source ? target : source, "tenant", routes,
-                                 scope, scopes.size()});
+                                 scope, scopes.size(), closed});
     }
 
     std::shared_ptr<cql::Schema> source = std::make_shared<cql::Schema>();
     std::shared_ptr<cql::Schema> target = std::make_shared<cql::Schema>();
     std::vector<Scope> scopes;
     std::vector<MigrationRoute> routes;
+    std::vector<ClosedTable> closed;
     SchemaCombiner combiner;
 };
 
@@ -65,6 +66,28 @@ TEST_F(SchemaCombinerTest, ATenantBringsOnlyMissingTables) {
     const auto combined = combine();
     EXPECT_EQ(combined.borrowed->tables, (decltype(BorrowedSchema::tables){{"shop", "carts"}}));
     EXPECT_FALSE(combined.schema->has_keyspace("unmoved"));
+}
+
+TEST_F(SchemaCombinerTest, ATenantBringsATableWhileTheMetadataSideLacksItsChange) {
+    add_table(*target, "shop", "orders", "embedding");
+    add_migration(Phase::target_primary, "shop.*", {"acme"});
+    EXPECT_EQ(combine().schema, source);
+    closed = {{"shop", "orders", ClosedTable::Rows::on_source, "pending"}};
+    EXPECT_NE(combine().schema->table("shop", "orders")->column("embedding"), nullptr);
+    routes[0].route.phase = Phase::shadow_sync;
+    EXPECT_EQ(combine().schema, source) << "the target is the primary of no row";
+    routes[0].route.phase = Phase::target_primary;
+    closed[0].rows = ClosedTable::Rows::on_target;
+    EXPECT_EQ(combine().schema, source);
+}
+
+TEST_F(SchemaCombinerTest, AClusterLendsNoTableWhoseChangeItLacks) {
+    add_table(*target, "shop", "orders", "embedding");
+    add_migration(Phase::target_primary, "shop.*", {"acme"});
+    add_migration(Phase::source_only, "shop.*");
+    EXPECT_EQ(combine(Side::target).schema->table("shop", "orders")->column("embedding"), nullptr);
+    closed = {{"shop", "orders", ClosedTable::Rows::on_source, "pending"}};
+    EXPECT_EQ(combine(Side::target).schema, target);
 }
 
 TEST_F(SchemaCombinerTest, ACompleteKeyspaceExistsIfTheTargetHasIt) {
