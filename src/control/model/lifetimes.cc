@@ -80,7 +80,17 @@ bool awaits_earlier_copy(const cql::Table& table, const Guesses& guesses) {
            guesses.now < *copied_at + table.default_ttl * kSecond;
 }
 
-enum class Markers : std::uint8_t { known, may_expire, expire };
+/// Whether the table may have key-only rows that lack their TTL on both clusters.
+bool lacks_originals(const cql::Table& table, const Guesses& guesses) {
+    const auto& seen = *guesses.evidence.observations;
+    const auto kind = Observation::Kind::guessed_markers_on_both;
+    const auto id = guesses.migration.id;
+    return seen.contains({kind, table.keyspace, table.name, {}, id}) ||
+           (seen.contains({kind, table.keyspace, table.name}) &&
+            guesses.evidence.key_only_rows->may_have_rows(id, {table.keyspace, table.name}));
+}
+
+enum class Markers : std::uint8_t { known, may_expire, expire, never_end };
 
 Markers markers_of(const cql::Table& table, const Guesses& guesses) {
     const auto& seen = *guesses.evidence.observations;
@@ -88,7 +98,9 @@ Markers markers_of(const cql::Table& table, const Guesses& guesses) {
     const auto kind = Observation::guessed_markers_on(guesses.side);
     const bool is_inherited = awaits_earlier_copy(table, guesses);
     // The first releases recorded no guesses. Past the capacity, one in the default scope stands for all scopes.
+    const bool is_on_both = lacks_originals(table, guesses);
     const bool has_guesses =
+        is_on_both ||
         (is_inherited && table.columns.size() == table.partition_key().size() + table.clustering().size()) ||
         seen.contains({kind, table.keyspace, table.name, {}, migration.id}) ||
         (seen.contains({kind, table.keyspace, table.name}) &&
@@ -97,6 +109,7 @@ Markers markers_of(const cql::Table& table, const Guesses& guesses) {
     if (!has_guesses || (rule && rule->kind == sync::TtlRule::Kind::none)) return Markers::known;
     if (!is_inherited && !seen.contains({Observation::Kind::marker_ttl, table.keyspace, table.name}))
         return Markers::may_expire;
+    if (is_on_both) return Markers::never_end;
     if (!rule || rule->kind != sync::TtlRule::Kind::fixed) return Markers::expire;
     // The search takes a moment to end the last row.
     constexpr WallMicros kNoticed = 5 * kSecond;
@@ -172,12 +185,14 @@ GateResult lifetimes_gate(const Tables& tables, const Guesses& guesses, const En
     const auto switched_at = migration.sync.switched_at.value_or(0);
     const bool has_switched = switched_at > 0 && routing::primary_of(migration.phase) == guesses.side &&
                               copied_side(migration, guesses.evidence) == guesses.side;
-    std::vector<std::string> expiring, unknown;
+    std::vector<std::string> endless, expiring, unknown;
     for (const auto* table : tables) {
         const auto markers = INJECT("control.trust_markers") ? Markers::known : markers_of(*table, guesses);
         const auto last = has_switched ? ended.find(table->cql_name()) : ended.end();
         const auto until = last == ended.end() || last->second < switched_at ? 0 : 2 * last->second - switched_at;
-        if (markers == Markers::expire) {
+        if (markers == Markers::never_end) {
+            endless.push_back(name_of(*table));
+        } else if (markers == Markers::expire) {
             expiring.push_back(name_of(*table));
         } else if (until > guesses.now) {
             expiring.push_back(fmt::format("{} (until {})", name_of(*table), to_iso(until)));
@@ -186,14 +201,22 @@ GateResult lifetimes_gate(const Tables& tables, const Guesses& guesses, const En
         }
     }
     const auto side = routing::to_string(guesses.side), other = routing::to_string(routing::other(guesses.side));
+    std::vector<std::string> problems;
+    if (!endless.empty()) {
+        problems.push_back(fmt::format(
+            "rows without cells of {} may have lost their TTL on both clusters, so Penumbra cannot end them. DELETE "
+            "those that should have expired, and INSERT the others again. Or set collection-ttl to TABLE=none if they "
+            "may stay",
+            first_items(endless)));
+    }
     if (!expiring.empty()) {
-        return {
-            MoveGate::lifetimes_over, false,
+        problems.push_back(
             fmt::format("copied rows of {} may still expire on the {}. They have no cells, so no read shows their "
                         "TTL, and without the {} they would stay on the {} for ever. Wait until they have ended. Or "
                         "set collection-ttl to TABLE=DURATION, their longest TTL, or to TABLE=none if they may stay",
-                        first_items(expiring), other, other, side)};
+                        first_items(expiring), other, other, side));
     }
+    if (!problems.empty()) return {MoveGate::lifetimes_over, false, fmt::to_string(fmt::join(problems, ". Also, "))};
     if (unknown.empty()) return {MoveGate::lifetimes_over, true, {}};
     return {MoveGate::lifetimes_over, true,
             fmt::format("copied rows of {} have no cells, and nothing shows that they expire. If one has a TTL, it "

@@ -157,6 +157,10 @@ void note_origin(const MoverOrder& order, sync::WorkOptions& work) {
     const bool follows_files =
         !migration.sync.is_partial && observations.holds_since(Kind::preloaded, migration.id, since);
     work.is_preloaded = order.kind == JobKind::copy ? follows_files : is_first_verify;
+    const bool is_known = migration.sync.is_partial || migration.sync.full_verify || follows_files ||
+                          migration.copy.state == CopyState::done || INJECT("control.trust_forced_markers");
+    work.may_have_copied_primary =
+        !is_known && observations.copied_side(migration.id, since) == routing::primary_of(migration.phase);
 }
 
 /// A copy from the start writes every element again, and reports again what stays unknown.
@@ -257,6 +261,7 @@ MakeMover sync_movers(std::vector<MoverShard> shards, sync::LiveTraffic& traffic
         if (is_cleanup) scan.lessor = nullptr;
         const bool is_resumed = !order.checkpoint->tables().empty();
         if (!is_cleanup) note_origin(order, options);
+        if (options.may_have_copied_primary) scan.lessor = nullptr;  // A member would not know.
         const auto copied =
             options.evidence.observations->copied_side(order.migration.id, order.migration.shadow_since.value_or(0));
         switch (order.kind) {

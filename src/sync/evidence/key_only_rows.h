@@ -49,6 +49,9 @@ class KeyOnlyRows {
     std::optional<Guess> guess_of(routing::ScopeId scope, const TableShape& shape, const RowKey& key) const;
     /// True also if the table is unlisted.
     bool may_have_guesses(routing::ScopeId scope, const TableName& table, routing::Side side) const;
+    bool may_have_rows(routing::ScopeId scope, const TableName& table) const {
+        return has_keys(scope, table) || is_unlisted(scope, table);
+    }
     /// When a repair last guessed a marker in the table, or 0.
     std::int64_t repaired_at(routing::ScopeId scope, const TableName& table) const;
     InsertedRows& inserted() { return inserted_; }

@@ -53,6 +53,8 @@ struct Observation {
         clock_lead = 24,  ///< A client's clock was ahead. The shape is an upper bound, in seconds.
         /// Only KeyOnlyEnds has some TTLs of the scope. The value is an upper bound of their last expiry, in seconds.
         unsent_ttls = 25,
+        /// Key-only rows may lack their TTL on both clusters, so the end of no original ends them.
+        guessed_markers_on_both = 26,
     };
     Kind kind = Kind::unmergeable_read;
     std::string keyspace;

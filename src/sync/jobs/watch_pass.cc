@@ -191,14 +191,18 @@ Task<Status> WatchPass::run(Checkpoint::TableName name, StopSignal* stop) {
 
 void WatchPass::note_guesses_over(routing::ScopeId id, const Checkpoint::TableName& name) const {
     const auto& evidence = options_.evidence;
-    for (const auto side : routing::kSides) {
-        const Observation guessed{Observation::guessed_markers_on(side), name.first, name.second, {}, id};
-        const auto is_over = [&] { return !evidence.key_only_rows->may_have_guesses(id, name, side); };
-        if (id == routing::kDefaultScope || !evidence.observations->contains(guessed) || !is_over()) continue;
+    const auto& rows = *evidence.key_only_rows;
+    const auto erase_if = [&](Observation::Kind kind, const auto& is_over) {
+        const Observation guessed{kind, name.first, name.second, {}, id};
+        if (id == routing::kDefaultScope || !evidence.observations->contains(guessed) || !is_over()) return;
         evidence.observations->erase(guessed);
         // A job on another shard may just have added one.
         if (!is_over()) evidence.observations->add(guessed, Shard::here().clock().wall_micros());
-    }
+    };
+    for (const auto side : routing::kSides)
+        erase_if(Observation::guessed_markers_on(side), [&] { return !rows.may_have_guesses(id, name, side); });
+    // No scan tells such a row from the others, so every recorded row counts.
+    erase_if(Observation::Kind::guessed_markers_on_both, [&] { return !rows.may_have_rows(id, name); });
 }
 
 Task<Status> WatchPass::check_recorded(const cql::Table* source, const cql::Table* target, StopSignal* stop) {

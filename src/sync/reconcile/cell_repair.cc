@@ -78,8 +78,7 @@ WriteTimes CellRepair::times(const TableShape& shape, const RowKey& key) const {
 
 void CellRepair::note_guessed_marker(const TableShape& shape, const Suspect& suspect, const WriteTimes& at) const {
     if (at.key_only_expires != 0 || !is_key_only(suspect.key, *suspect.primary)) return;
-    const KeyOnlyRows::Guess guess{routing::other(work_.pair.primary), at.all.value_or(at.unknown)};
-    record_key_only(work_.options.evidence, work_.pair.scope_id, shape, {suspect.key}, guess);
+    RowMarkers(work_).record_guesses(shape, {suspect.key}, at.all.value_or(at.unknown));
 }
 
 bool CellRepair::may_delete_at(std::optional<std::int64_t> timestamp) const {

@@ -27,11 +27,15 @@ Task<Status> fill_both(SplitReader* primary, SplitReader* shadow) {
     return all_succeed(std::move(reads));
 }
 
-void note_hidden_ttls(const Work& work, const TableShape& shape, std::vector<RowKey> key_only, bool has_element_ttl) {
+void note_hidden_ttls(Work& work, const TableShape& shape, std::vector<RowKey> key_only, bool has_element_ttl) {
     const auto& evidence = work.options.evidence;
-    std::optional<KeyOnlyRows::Guess> guess;
-    if (work.options.is_preloaded) guess = {routing::other(work.pair.primary)};
-    record_key_only(evidence, work.pair.scope_id, shape, std::move(key_only), guess);
+    if (work.options.is_preloaded) {
+        RowMarkers(work).record_guesses(shape, std::move(key_only));
+    } else {
+        std::optional<KeyOnlyRows::Guess> guess;
+        if (work.options.may_have_copied_primary) guess = {work.pair.primary};
+        record_key_only(evidence, work.pair.scope_id, shape, std::move(key_only), guess);
+    }
     if (!has_element_ttl) return;
     const auto& table = shape.table();
     evidence.observations->add({Observation::Kind::collection_ttl, table.keyspace, table.name}, work.wall_micros());
@@ -79,7 +83,11 @@ Task<Status> compare_split(SplitRun* run, const Examiner* examiner) {
                 rows += p->key.is_static ? 0 : 1;
                 work.report.cells += p->image.cells.size() + p->image.wholes.size();
                 note_future_cells(work, shape, p->image, now);
-                if (work.is_job() && is_key_only(p->key, p->image)) key_only.push_back(p->key);
+                if (work.is_job() && is_key_only(p->key, p->image)) {
+                    // The shadow may be older than the row, so its absence shows no expiry.
+                    const bool lacks_original = s == nullptr && work.options.may_have_copied_primary;
+                    lacks_original ? RowMarkers(work).record_guesses(shape, {p->key}) : key_only.push_back(p->key);
+                }
                 has_element_ttl |= work.is_job() && s && suggests_element_ttl(shape, p->image, s->image);
                 last = primary.take().key;
             }

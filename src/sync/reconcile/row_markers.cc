@@ -92,6 +92,22 @@ bool RowMarkers::may_be_guess(const TableShape& shape, const RowKey& key, routin
            evidence.observations->holds_for(Observation::guessed_markers_on(side), table.keyspace, table.name, id);
 }
 
+void RowMarkers::record_guesses(const TableShape& shape, std::vector<RowKey> keys, std::int64_t timestamp) const {
+    const auto& evidence = work_.options.evidence;
+    const auto primary = work_.pair.primary;
+    const auto lacks_original = [&](const RowKey& key) {
+        return work_.options.may_have_copied_primary || may_be_guess(shape, key, primary);
+    };
+    const bool is_on_both = std::ranges::any_of(keys, lacks_original) && !INJECT("sync.forget_copied_guess");
+    record_key_only(evidence, work_.pair.scope_id, shape, std::move(keys),
+                    KeyOnlyRows::Guess{routing::other(primary), timestamp});
+    if (!is_on_both) return;
+    const auto& table = shape.table();
+    evidence.observations->add(
+        {Observation::Kind::guessed_markers_on_both, table.keyspace, table.name, {}, work_.pair.scope_id},
+        work_.wall_micros());
+}
+
 std::optional<routing::Side> RowMarkers::may_have_ended(const TableShape& shape, const RowKey& key,
                                                         const std::optional<RowImage>& primary,
                                                         const std::optional<RowImage>& shadow) const {
@@ -149,8 +165,7 @@ Task<Status> RowMarkers::begin(ShapePtr shape, std::vector<RowKey> keys) {
     });
     AWAIT_VALUE(guesses, missing(shape, std::move(guesses)));
     std::ranges::move(guesses, std::back_inserter(keys));
-    const KeyOnlyRows::Guess guess{routing::other(work_.pair.primary)};
-    record_key_only(work_.options.evidence, work_.pair.scope_id, *shape, keys, guess);
+    record_guesses(*shape, keys);
     // A marker from files or from an earlier move would hide a lower one, and end the row by a TTL that may be out of
     // date.
     const auto highest = work_.pair.unknown_timestamp;

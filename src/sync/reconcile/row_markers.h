@@ -32,6 +32,9 @@ class RowMarkers {
   public:
     explicit RowMarkers(Work& work) : work_(work) {}
 
+    /// Records that the shadow gets guessed markers for these rows. See KeyOnlyRows::Guess for `timestamp`.
+    void record_guesses(const TableShape& shape, std::vector<RowKey> keys, std::int64_t timestamp = 0) const;
+
     /// For a copy: writes rows that are their key alone to the shadow, each at the lowest time at which it is there.
     Task<Status> begin(ShapePtr shape, std::vector<RowKey> keys);
     /// For a copy, before it writes these rows, while WorkOptions::has_gaps. The INSERT of a row may be in a gap, and a

@@ -42,11 +42,12 @@ void Excuses::grant() {
 
 /// No read tells an expired key-only row from one that the source has lost. A repair copies it back if the source may
 /// not have synced it. Penumbra does not record unshadowed writes, so that may be any row of the table. The same holds
-/// if a restored state does not know of the copy.
+/// if a restored state does not know of the copy. The row may stay only while the status names its table.
 void Excuses::grant_unsynced_lock(Partition& partition) {
     constexpr Seconds kSyncedAfter{30};
     if (!world_.features.has(Feature::ttl_locks) || partition.table().columns != Columns::none) return;
-    if (const auto* const owner = world_.owner_of(partition); !owner || owner->phase == routing::Phase::source_only) {
+    const auto* const owner = world_.owner_of(partition);
+    if (!owner || owner->phase == routing::Phase::source_only) {
         shadowed_at_.erase(&partition);
         unsynced_.erase(&partition);
         return;
@@ -58,11 +59,7 @@ void Excuses::grant_unsynced_lock(Partition& partition) {
     // The verify after the restart reports the row as missing, while the model may still tolerate it.
     if (is_new) world_.may_differ.insert(&partition);
     if (!unsynced_.contains(&partition) || !moved_.contains(&partition)) return;
-    const auto has_surplus = [&](Side side) {
-        return !world_.is_right_on(side, partition) &&
-               std::ranges::includes(world_.rows_on(side, partition), partition.certain_rows());
-    };
-    if (std::ranges::all_of(routing::kSides, has_surplus)) world_.excuse(partition, "lock_copied_back");
+    if (partition.has_ttl_named_in(owner->unknown_lifetimes)) world_.excuse(partition, "lock_copied_back");
 }
 
 void Excuses::grant_named_ttls(const MigrationView& migration) {

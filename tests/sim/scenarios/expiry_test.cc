@@ -192,6 +192,59 @@ TEST(Expiry, APowerLossOfTheSourcesSiteCopiesNoExpiredLockBack) {
     });
 }
 
+// The source may not have synced the locks, so no read tells whether they have expired or are lost.
+TEST(Expiry, AGateNamesLocksThatARepairHasCopiedBack) {
+    Scenario::play({}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        move_locks(scenario, 2, 1);
+        show_ttl(scenario);
+        world.disturbances.mark();
+        world.explain_differences();
+        world.site(Side::source).kill_all();
+        std::this_thread::sleep_for(kLockTtl);
+        world.site(Side::source).start();
+        Scenario::await("the repair", Seconds(120),
+                        [&] { return cli::text(scenario.get("/v1/migrations/acme"), "health/sync") == "in_step"; });
+        std::this_thread::sleep_for(Seconds(70));  // The search checks the rows.
+        ASSERT_EQ(rows_on_target(scenario), 3U);
+        const auto named = testing::HasSubstr("shop.locks may have lost their TTL on both");
+        EXPECT_THAT(world.command({"status"}).output, named);
+        restart_with(scenario, capacities());
+        std::this_thread::sleep_for(Seconds(70));
+        const auto refused = world.command({"complete", "acme"});
+        EXPECT_THAT(refused.output + refused.errors, named);
+        write_lock(scenario, "DELETE FROM shop.locks", "= 0");
+        insert_lock(scenario, 1, 3600);
+        std::this_thread::sleep_for(Seconds(70));
+        succeed(world, {"complete", "acme"});
+    });
+}
+
+TEST(Expiry, CompleteWaitsForLocksWhoseCopyARestoredStateLacks) {
+    Scenario::play({}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        auto& proxy = world.deployment.proxies().front();
+        const std::string backup = Host::current().directory() / "state.backup";
+        succeed(world, {"state", "backup", "--state", Deployment::directory_of(proxy), "--to", backup});
+        move_locks(scenario, 1, 0);
+        world.deployment.kill(proxy);
+        proxy.host.lose_disk();
+        succeed(world, {"state", "restore", "--state", Deployment::directory_of(proxy), "--from", backup});
+        world.deployment.start_all();
+        world.explain_differences();
+        succeed(world, {"migration", "create", "acme", "--tenant", "acme"});
+        succeed(world, {"switch", "acme", "--to", "target_primary", "--force", "--reason", "restored"});
+        Scenario::await("the verify", Seconds(20),
+                        [&] { return cli::text(scenario.get("/v1/migrations/acme"), "health/sync") == "in_step"; });
+        insert_lock(scenario, 1, 1);
+        const auto refused = world.command({"complete", "acme"});
+        EXPECT_THAT(refused.output + refused.errors, testing::HasSubstr("shop.locks may still expire"));
+        await_rows(scenario, 0, kLockTtl);
+        std::this_thread::sleep_for(Seconds(1));  // The search notes the end.
+        succeed(world, {"complete", "acme"});
+    });
+}
+
 TEST(Expiry, LocksEndWhileOtherWritesAreAlwaysPending) {
     Scenario::play({}, [](Scenario& scenario) {
         const auto expiry = elapsed() + kLockTtl;

@@ -35,7 +35,10 @@ MigrationView migration_of(const boost::json::value& json) {
     migration.is_primary_suspect = cli::truth(json, "health/primary_suspect");
     for (const auto& obstacle : cli::list(json, "health/obstacles")) {
         if (cli::text(obstacle, "gate") == "ttls_known") migration.unknown_ttls = cli::text(obstacle, "detail");
+        if (cli::text(obstacle, "gate") == "lifetimes_over")
+            migration.unknown_lifetimes = cli::text(obstacle, "detail");
     }
+    for (const auto& note : cli::list(json, "health/notes")) migration.unknown_lifetimes += cli::text(note, "");
     migration.overdue_expiry = cli::text_or_empty(json, "health/overdue_expiry");
     migration.is_served = cli::truth(json, "health/served");
     migration.pending = cli::count(json, "owed");

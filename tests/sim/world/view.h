@@ -44,8 +44,9 @@ struct MigrationView {
     std::string sync;  ///< health.sync
     std::string next_command;
     bool is_primary_suspect = false;
-    std::string unknown_ttls;    ///< the detail of the gate ttls_known, if it is closed for a failover
-    std::string overdue_expiry;  ///< health.overdue_expiry
+    std::string unknown_ttls;       ///< the detail of the gate ttls_known, if it is closed for a failover
+    std::string unknown_lifetimes;  ///< the detail of the gate lifetimes_over for a failover, and the notes
+    std::string overdue_expiry;     ///< health.overdue_expiry
     bool is_served = true;
     std::uint64_t pending = 0;
     std::uint64_t rejected = 0;
