@@ -30,7 +30,9 @@ std::string plain_user(BytesView token) {
 }
 
 LoginAttempt::LoginAttempt(Pool& pool, std::unique_ptr<Connection> connection)
-    : pool_(pool), connection_(std::move(connection)) {}
+    : pool_(pool), connection_(std::move(connection)) {
+    pool_.attempts().push_back(*this);
+}
 
 LoginAttempt::~LoginAttempt() {
     if (connection_) Shard::here().dispose(std::move(connection_));
@@ -48,6 +50,10 @@ Task<Result<Bytes>> LoginAttempt::answer(Bytes token, Deadline by) {
         accepted_ = true;
     }
     co_return std::move(answer);
+}
+
+void LoginAttempt::disconnect(const Endpoint& silent, const Error& why) {
+    if (connection_ && connection_->node() == silent) connection_->close(why);
 }
 
 LoginPtr LoginAttempt::finish() {

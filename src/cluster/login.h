@@ -4,6 +4,8 @@
 #include <optional>
 #include <string>
 
+#include <boost/intrusive/list.hpp>
+
 #include "cluster/connection.h"
 #include "cluster/identity.h"
 #include "runtime/task.h"
@@ -29,7 +31,8 @@ bool refuses_password(BytesView response);
 /// What it answered is sent again whenever a connection for its requests is opened. That serves PLAIN and every other
 /// mechanism whose answers stay valid; where they do not (SCRAM, GSSAPI), later connections fail with the server's
 /// answer.
-class LoginAttempt {
+class LoginAttempt
+    : public boost::intrusive::list_base_hook<boost::intrusive::link_mode<boost::intrusive::auto_unlink>> {
   public:
     LoginAttempt(Pool& pool, std::unique_ptr<Connection> connection);
     ~LoginAttempt();
@@ -41,6 +44,8 @@ class LoginAttempt {
     Task<Result<Bytes>> answer(Bytes token, Deadline by);
     /// Once AUTH_SUCCESS came: what to put into GroupKey::login; the connection goes to that group. Null before.
     LoginPtr finish();
+    /// Makes answer() fail if the login is on that node.
+    void disconnect(const Endpoint& silent, const Error& why);
 
   private:
     Pool& pool_;
@@ -48,6 +53,8 @@ class LoginAttempt {
     Login login_;
     bool accepted_ = false;
 };
+
+using LoginAttempts = boost::intrusive::list<LoginAttempt, boost::intrusive::constant_time_size<false>>;
 
 /// The user name in a SASL PLAIN token; empty if it is none.
 std::string plain_user(BytesView token);

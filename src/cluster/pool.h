@@ -176,6 +176,7 @@ class Pool {
 
     // For NodeGroup and LoginAttempt:
     Gate& gate() { return gate_; }
+    LoginAttempts& attempts() { return attempts_; }
     ConnectionOptions connection_options(const GroupKey& key, const Endpoint& node);
     /// How many connections through a load balancer may miss this node before it counts as down.
     std::size_t misses_allowed(const Endpoint& node) const;
@@ -233,6 +234,7 @@ class Pool {
     std::size_t next_ = 0;
     std::uint64_t random_;
     std::uint64_t stalls_ = 0;
+    LoginAttempts attempts_;
     Notifier login_refused_;
     TimerId idle_timer_ = 0;
 };
