@@ -91,16 +91,9 @@ void KeyOnlyEnds::drop_ended(std::int64_t now_seconds) {
     size_ = ends_.size();
 }
 
-void KeyOnlyEnds::forget(const OwedResync& rows) {
+void KeyOnlyEnds::forget(const OwedResync& row) {
     const std::scoped_lock lock(mutex_);
-    const auto is_one_of_them = [&](const Place& place) {
-        const auto& [keyspace, table, partition, clustering] = place;
-        return keyspace == rows.keyspace && table == rows.table &&
-               (rows.partition_key.empty() || partition == rows.partition_key) &&
-               (rows.clustering.empty() || clustering == rows.clustering);
-    };
-    auto next = ends_.lower_bound({rows.keyspace, rows.table, rows.partition_key, rows.clustering});
-    while (next != ends_.end() && is_one_of_them(next->first)) next = ends_.erase(next);
+    ends_.erase({row.keyspace, row.table, row.partition_key, row.clustering});
     size_ = ends_.size();
 }
 

@@ -42,8 +42,9 @@ class KeyOnlyEnds {
     bool has_unsent_ttls(std::int64_t now_seconds) const;
     /// `sent` is a result of unsent(). A row that was inserted again since stays unsent.
     void mark_sent(const OwedResync& rows, std::span<const Insert> sent);
-    /// These rows were written in another way, and live by that: a row, a partition or a table.
-    void forget(const OwedResync& rows);
+    /// The row was written in another way, and lives by that. A partition or a table has no effect, because its
+    /// statement may have spared any row.
+    void forget(const OwedResync& row);
     bool is_empty() const { return size_.load(std::memory_order_relaxed) == 0; }
     /// OwedResync::expires of a row; 0: not known.
     std::int64_t of(const std::string& keyspace, const std::string& table, const RowKey& key) const;
