@@ -167,8 +167,6 @@ void KeyOnlyRows::note(routing::ScopeId scope, const TableName& table, Method me
 std::vector<KeyOnlyRows::Overdue> KeyOnlyRows::overdue(routing::ScopeId scope, std::int64_t since,
                                                        std::int64_t now) const {
     constexpr std::int64_t kPromisedMicros = 60'000'000;
-    // Most obstacles pass by themselves, such as a pending write or a change of phase.
-    constexpr std::int64_t kPassingMicros = 10'000'000;
     const std::lock_guard lock(mutex_);
     const auto tables = scopes_.find(scope);
     if (tables == scopes_.end()) return {};

@@ -30,6 +30,9 @@ class KeyOnlyRows {
         bool operator()(const RowKey& one, const RowKey& other) const;
     };
 
+    /// Most obstacles of a check pass within this time, such as a pending write or a change of phase.
+    static constexpr std::int64_t kPassingMicros = 10'000'000;
+
     explicit KeyOnlyRows(std::size_t max_keys = capacities().key_only_rows) : max_keys_(max_keys) {}
 
     /// A marker whose TTL on one cluster is not the application's. It stays one until the row ends or is INSERTed

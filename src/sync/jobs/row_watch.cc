@@ -53,11 +53,13 @@ Task<void> RowWatch::stop() {
 void RowWatch::inherit(routing::ScopeId id, const ReplayScope& scope, const cql::Schema& schema) const {
     const auto& evidence = options_.evidence;
     const bool is_recorded = scope.shadow_since >= recording_since_;
+    // The last check of an earlier process may be long ago, so the first obstacle counts at once.
+    const auto checked_at = updated_at_ - (INJECT("sync.trust_earlier_check") ? 0 : KeyOnlyRows::kPassingMicros);
     for (const auto* table : tables_in_scope(schema, scope.scope, scope.tenant_column)) {
         if (!has_row_markers(*table)) continue;
         if (!is_recorded ||
             evidence.observations->contains({Observation::Kind::key_only_rows, table->keyspace, table->name}))
-            evidence.key_only_rows->set_unlisted(id, {table->keyspace, table->name}, updated_at_);
+            evidence.key_only_rows->set_unlisted(id, {table->keyspace, table->name}, checked_at);
         // The scan has to follow the removals in the journal of a former leader.
         if (scope.is_shadowed &&
             evidence.observations->contains({Observation::Kind::cell_removal, table->keyspace, table->name}) &&

@@ -4,6 +4,8 @@
 #include <iterator>
 #include <utility>
 
+#include <fmt/format.h>
+
 #include "base/inject.h"
 #include "base/log.h"
 #include "sync/reconcile/row_comparer.h"
@@ -154,7 +156,14 @@ Task<Status> WatchPass::run(Checkpoint::TableName name, StopSignal* stop) {
     const auto target_schema = clusters_.target.schema();
     const auto* source = source_schema ? source_schema->table(name.first, name.second) : nullptr;
     const auto* target = target_schema ? target_schema->table(name.first, name.second) : nullptr;
-    if (source == nullptr || target == nullptr) co_return ok();  // the gates report it
+    const auto method = kind_ == Kind::listing ? KeyOnlyRows::Method::scan : KeyOnlyRows::Method::keys;
+    if (source == nullptr || target == nullptr) {
+        const auto side = routing::to_string(source == nullptr ? routing::Side::source : routing::Side::target);
+        const auto obstacle = fmt::format("the {} is down or lacks the table", side);
+        for (const auto& scope : scopes_)
+            options_.evidence.key_only_rows->note(scope.first, name, method, {0, obstacle});
+        co_return ok();
+    }
     auto& removals = *options_.evidence.cell_removals;
     const bool is_swept = kind_ == Kind::listing && removals.take_scan(name, wall_seconds());
     for (const auto& [id, scope] : scopes_) enlist(id, scope, *target, is_swept);
@@ -180,7 +189,6 @@ Task<Status> WatchPass::run(Checkpoint::TableName name, StopSignal* stop) {
     }
     if (is_swept && (!all || !sees_removals || stop->requested())) removals.add_scan(name, wall_seconds());
     if (stop->requested() || kind_ == Kind::removals) co_return all;
-    const auto method = kind_ == Kind::listing ? KeyOnlyRows::Method::scan : KeyOnlyRows::Method::keys;
     for (auto& [id, result] : checks_) {
         if (!all && method == KeyOnlyRows::Method::scan) result.obstacle = all.error().what;
         options_.evidence.key_only_rows->note(id, name, method, std::move(result));
