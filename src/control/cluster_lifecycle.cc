@@ -1,7 +1,10 @@
 #include "control/cluster_lifecycle.h"
 
+#include <map>
+
 #include <fmt/format.h>
 
+#include "base/inject.h"
 #include "control/coordinator.h"
 #include "control/model/refusals.h"
 
@@ -118,6 +121,24 @@ Task<Status> ClusterLifecycle::replace(Side side, std::vector<std::string> hosts
     co_return stored;
 }
 
+Result<std::vector<std::string>> ClusterLifecycle::lifetime_notes(Side retired) const {
+    std::map<std::string, std::vector<std::string>> names_by_detail;
+    for (const auto& [id, migration] : book_.all()) {
+        if (!routing::is_shadowed(migration.phase) || INJECT("control.retire_without_lifetimes")) continue;
+        const auto gate = coordinator_.facts().lifetimes_on(migration, routing::other(retired));
+        if (!gate.passed && coordinator_.surroundings().cluster(retired).is_up())
+            return fail(Errc::conflict, fmt::format("{}: lifetimes_over: {}", migration.name, gate.detail));
+        if (!gate.detail.empty()) names_by_detail[gate.detail].push_back(migration.name);
+    }
+    std::vector<std::string> notes;
+    notes.reserve(names_by_detail.size());
+    for (const auto& [detail, names] : names_by_detail) {
+        notes.push_back(
+            fmt::format("{}: {}. After the retirement, only a DELETE ends such a row.", some_of(names), detail));
+    }
+    return notes;
+}
+
 Task<Result<ClusterReport>> ClusterLifecycle::retire(ClusterOrder order) {
     const auto turn = co_await commands_.take();
     if (!turn) co_return too_many();
@@ -147,6 +168,7 @@ Task<Result<ClusterReport>> ClusterLifecycle::retire(ClusterOrder order) {
                                     : some_of(lost)));
 
     ClusterReport report{with_shadow(side), {}};
+    CO_TRY(report.notes, lifetime_notes(side));
     if (!lost.empty())
         report.notes.push_back(
             fmt::format("Only the {} had the rows of {}. Their clients keep getting errors.", name, some_of(lost)));

@@ -44,6 +44,8 @@ class ClusterLifecycle {
     /// The names of the migrations for which the cluster has that role.
     std::vector<std::string> with_primary(routing::Side side) const;
     std::vector<std::string> with_shadow(routing::Side side) const;
+    /// Names the copied rows that only the retired cluster could end. Fails if they expire and that cluster is up.
+    Result<std::vector<std::string>> lifetime_notes(routing::Side retired) const;
     Task<Status> audit(const ClusterOrder* order, std::string command);
     Task<Status> replace(routing::Side side, std::vector<std::string> hosts);
     /// Also wakes those who wait for a change of the clusters.

@@ -95,6 +95,7 @@ class Coordinator {
     Task<ClientsOfClusters> other_clients(Nanos max_age, Nanos timeout) {
         return facts_.other_clients(max_age, timeout);
     }
+    const GateFacts& facts() const { return facts_; }
 
     // See AuditLog.
     Task<Status> note_in_audit(AuditEntry entry) { return audit_.append(std::move(entry)); }

@@ -208,6 +208,13 @@ std::vector<GateResult> GateFacts::evidence_gates(const Migration& migration, co
             future_cells_gate(tables, conditional, migration, next_primary, seen, guesses.now)};
 }
 
+GateResult GateFacts::lifetimes_on(const Migration& migration, Side survivor) const {
+    const auto schema = surroundings_.cluster(survivor).schema();
+    const auto tables = schema ? sync::tables_in_scope(*schema, migration.scope, options_.tenant_column) : Tables();
+    const Guesses guesses{migration, survivor, surroundings_.evidence, Shard::here().clock().wall_micros()};
+    return lifetimes_gate(tables, guesses, ended_rows_.of(migration.id));
+}
+
 Task<std::vector<GateResult>> GateFacts::decide_data_gates(Migration migration, Move move, bool source_is_up) {
     std::vector<GateResult> gates;
     gates.push_back(uncompared_table_gate(migration, surroundings_.schemas(), options_.tenant_column)

@@ -64,7 +64,8 @@ void Excuses::grant_unsynced_lock(Partition& partition) {
 
 void Excuses::grant_named_ttls(const MigrationView& migration) {
     const auto shadow = other(migration.primary());
-    const bool lacks_original = migration.sync == "unknown" || world_.view.state_of(shadow) != "up";
+    const bool lacks_original =
+        migration.sync == "unknown" || world_.view.state_of(shadow) != "up" || migration.rejected > 0;
     for (auto* partition : world_.partitions_of(migration.name)) {
         if (partition->has_ttl_named_in(migration.unknown_ttls)) {
             world_.may_differ.insert(partition);

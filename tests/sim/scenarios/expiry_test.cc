@@ -426,6 +426,41 @@ TEST(Expiry, StatusSaysWhyExpiredLocksStay) {
     });
 }
 
+TEST(Expiry, StatusSaysAtOnceAfterARestartThatLocksCannotEnd) {
+    Scenario::play({}, [](Scenario& scenario) {
+        auto& deployment = scenario.deployment();
+        move_locks(scenario, 1, 0);
+        ASSERT_TRUE(deployment.stop(deployment.proxies().front()));
+        scenario.set_links(Side::source, network::cut);
+        std::this_thread::sleep_for(kLockTtl);
+        deployment.start_all();
+        Scenario::await("the report", Seconds(3), [&] {
+            return !cli::text_or_empty(scenario.get("/v1/migrations/acme"), "health/overdue_expiry").empty();
+        });
+    });
+}
+
+TEST(Expiry, RetireWaitsForCopiedLocksOrNamesThem) {
+    Scenario::play({}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        move_locks(scenario, 1, 0);
+        show_ttl(scenario);
+        const auto named = testing::HasSubstr("shop.locks may still expire");
+        auto& proxy = world.deployment.proxies().front();
+        ASSERT_TRUE(world.deployment.stop(proxy));
+        world.deployment.launch(proxy, {"--phase", "target_only", "--force", "--reason", "no other tenant"});
+        world.deployment.start_all();
+        const auto refused = world.command({"cluster", "retire", "source"});
+        EXPECT_FALSE(refused.succeeded());
+        EXPECT_THAT(refused.errors, named);
+        world.site(Side::source).kill_all();
+        std::this_thread::sleep_for(Seconds(5));  // The failure detector reports it.
+        const auto retired = world.command({"cluster", "retire", "source"});
+        EXPECT_TRUE(retired.succeeded());
+        EXPECT_THAT(retired.output, named);
+    });
+}
+
 TEST(Expiry, CancelWaitsForLocksThatWereCopiedToTheSource) {
     for (const bool reverses_first : {false, true}) {
         Scenario::play({}, [reverses_first](Scenario& scenario) {
@@ -507,6 +542,7 @@ TEST(Expiry, ALockThatIsRenewedPastTheQuotaLivesOnTheShadow) {
         exceed_quota(scenario);
         insert(1, 600);
         insert(2, 0);
+        write_lock(scenario, "DELETE FROM shop.locks", "IN (8, 9)");
         scenario.set_links(Side::target, network::open);
         Scenario::await("the replay", Seconds(60), [&] { return scenario.migration("acme").pending == 0; });
         // Only the resync may have renewed the locks, and no later verify.

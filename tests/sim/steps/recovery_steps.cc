@@ -43,7 +43,11 @@ void fail_over_any(World& world, Dice& dice) {
 /// The cluster does not return: what it alone has is lost.
 void retire(World& world, Dice& dice) {
     const auto side = side_in(world, "down").value();
-    if (!run_predicted(world, dice, {"cluster", "retire", std::string(to_string(side))}).succeeded()) return;
+    const auto retired = run_predicted(world, dice, {"cluster", "retire", std::string(to_string(side))});
+    if (!retired.succeeded()) return;
+    for (auto* partition : world.application.tables.partitions()) {
+        if (partition->has_ttl_named_in(retired.output)) world.excuse(*partition, "named_marker_ttl");
+    }
     world.site(side).abandon();
     world.disturbances.mark_for_good();
     world.retired = side;
