@@ -26,7 +26,8 @@ struct Change {
     /// copies between replicas, so its `before` and `after` are equal.
     ResultSet before;
     ResultSet after;
-    std::string user = {};  ///< empty without passwords
+    std::string user = {};     ///< empty without passwords
+    bool is_fleeting = false;  ///< a second later, the rows are as they would be without this write
 };
 
 /// One page that a client has read from a user table or a view.

@@ -125,9 +125,9 @@ void Checkers::observe(Side side, const Change& change) {
     if (!wrong) return;
     const auto text = fmt::format("{} left {}", change.statement, *wrong);
     if (!partition->is_excused) damages_.push_back({partition, side, text});
-    // A failover applies pending writes while it holds the clients. One that has expired shows for a second.
+    // A pending write that has expired gets a TTL of one second, so that it still replaces older values.
     if (const auto copy = world_.only_copies.find(partition);
-        copy != world_.only_copies.end() && copy->second.whole_on == side && !world_.is_failing_over) {
+        copy != world_.only_copies.end() && copy->second.whole_on == side && !change.is_fleeting) {
         world_.history.report({"only_copy_repaired",
                                fmt::format("only the {} had all acknowledged writes, and {}", to_string(side), text),
                                partition->name()});

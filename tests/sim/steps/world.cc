@@ -313,7 +313,6 @@ CommandResult World::command(const Words& words, Nanos patience) {
     if (words[0] == "cleanup") {
         for (const auto* partition : partitions_of(words.at(1))) ever_differed.insert(partition);
     }
-    is_failing_over = words[0] == "failover" && !is_dry_run;
     CommandResult result;
     const auto run = [&] { result = deployment.run(words, patience); };
     if (words[0] == "roles" && words.at(1) == "copy" && !is_dry_run) {
@@ -321,7 +320,6 @@ CommandResult World::command(const Words& words, Nanos patience) {
     } else {
         run();
     }
-    is_failing_over = false;
     if (words[0] == "cleanup") cleaned_until = Clock::system().wall_micros();
     if (!is_dry_run) allow_scans();
     const auto* const verdict = result.succeeded() ? "accepted" : result.status ? "refused" : "interrupted";

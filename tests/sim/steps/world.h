@@ -128,7 +128,6 @@ class World {
     bool has_lost_tombstones = false;  ///< a cluster has returned without its last writes
     bool has_lost_disk = false;        ///< of a proxy, with its pending schema changes
     bool is_restoring = false;         ///< `undo restore` runs, which may change an authority
-    bool is_failing_over = false;      ///< `penumbra failover` is running
     bool has_default_ttls = false;     ///< a table has or had one
     bool has_drifted_node = false;
     bool has_rebooted_proxy = false;

@@ -113,6 +113,7 @@ void Replication::apply(Write& write, std::size_t node, SteadyTime at) {
     const bool is_first = !std::exchange(write.has_arrived, true);
     std::optional<Change> change;
     if (is_first && write.origin) change = begin_change(Change::Kind::write, *write.origin, *table, {key});
+    const auto later = change ? visible_rows(*table, {key}, 1) : ResultSet();
     // Cassandra's leader adds to its own shard of the counter. One shard for all leaders gives the same total.
     if (is_first && table->is_counter) add_counters(update, cluster_.merged_partition(*table, key).get());
 
@@ -126,6 +127,7 @@ void Replication::apply(Write& write, std::size_t node, SteadyTime at) {
     if (!before || *before != *write.result) put(node, *table, key, write.result, at);
     if (!change) return;
     change->after = visible_rows(*table, {key});
+    change->is_fleeting = visible_rows(*table, {key}, 1).rows == later.rows;
     report(*change);
 }
 
@@ -200,10 +202,11 @@ void Replication::report(const Change& change) {
     is_reporting_ = false;
 }
 
-ResultSet Replication::visible_rows(const Table& table, const std::vector<PartitionKey>& keys) const {
+ResultSet Replication::visible_rows(const Table& table, const std::vector<PartitionKey>& keys,
+                                    std::int64_t seconds_ahead) const {
     ResultSet result{table.keyspace, table.name, {}, {}, {}};
     for (const auto& column : table.columns) result.columns.push_back({column.name, column.type});
-    const auto seconds = cluster_.options.clock->wall_micros() / 1'000'000;
+    const auto seconds = cluster_.options.clock->wall_micros() / 1'000'000 + seconds_ahead;
     for (const auto& key : keys)
         std::ranges::move(select_all(table, key, cluster_.merged_partition(table, key), seconds),
                           std::back_inserter(result.rows));

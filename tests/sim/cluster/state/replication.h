@@ -89,7 +89,8 @@ class Replication {
     void put(std::size_t node, const Table& table, const PartitionKey& key, PartitionPtr partition, SteadyTime at);
     void forget_history(const cql::Uuid& table);
     void report(const Change& change);
-    ResultSet visible_rows(const Table& table, const std::vector<PartitionKey>& keys) const;
+    ResultSet visible_rows(const Table& table, const std::vector<PartitionKey>& keys,
+                           std::int64_t seconds_ahead = 0) const;
     Change begin_change(Change::Kind kind, const Origin& origin, const Table& table,
                         const std::vector<PartitionKey>& keys) const;
 
