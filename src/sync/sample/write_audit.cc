@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "base/inject.h"
 #include "cql/types/token.h"
 #include "sync/io/truncation.h"
 #include "sync/reconcile/row_comparer.h"
@@ -97,6 +98,16 @@ Task<Result<bool>> may_be_truncated(Work* work, const WriteSample* sample) {
     co_return false;
 }
 
+/// Whether a cluster has dropped a column of the table since the write. The other one may not have done so yet.
+bool precedes_drop(const WriteSample& sample, const WatchedClusters& clusters) {
+    return std::ranges::any_of(routing::kSides, [&](routing::Side side) {
+        const auto schema = clusters.of(side).schema();
+        const auto* table = schema ? schema->table(sample.row.keyspace, sample.row.table) : nullptr;
+        const auto is_later = [&sample](const auto& column) { return column.second >= sample.timestamp / 1000; };
+        return table != nullptr && std::ranges::any_of(table->dropped, is_later);
+    });
+}
+
 }  // namespace
 
 void WriteAudit::start() {
@@ -160,6 +171,8 @@ Task<Result<std::string>> WriteAudit::compare(WriteSample* sample) {
     }
     auto last = co_await keep_blamed(&comparer, shape, sample, rows);
     if (!options_.whole_scope(sample->scope)) co_return fail(Errc::cancelled, "the shadow is no longer verified");
+    if (precedes_drop(*sample, clusters_) && !INJECT("sync.blame_write_for_drop"))
+        co_return fail(Errc::cancelled, "a column was dropped after the write");
     co_return last;
 }
 
