@@ -164,6 +164,11 @@ Task<Result<Migration>> ScopeService::create(NewMigration order) {
     book_.epoch = migration.epoch;
     const bool affects_others = book_.put(migration);
     co_await routes_.publish(affects_others ? std::nullopt : std::optional(migration.id));
+    // The first migration brings the table records. A backup without them cannot tell whose a table of the target is.
+    if (book_.needs_flush() && !INJECT("control.create_before_table_records")) {
+        const auto stored = co_await book_.flush();
+        if (!stored) log_.warn("cannot store the table records yet", {kv("error", stored.error().what)});
+    }
     Status logged = ok();
     if (follows_cleanup) logged = co_await cleanups_.add(migration, fresh.created_at);
     auto entry = done_entry("create", std::move(by), migration.name);
