@@ -228,7 +228,8 @@ void Round::await_replay() {
             // They also wait for a running verify, whose pace the operator has chosen.
             if (one.is_primary_suspect && one.has_job && elapsed() > began + Seconds(60))
                 world_.command({"job", "pace", one.name, "--rate", "1000"});
-            const bool awaits_choice = one.is_primary_suspect && one.sync == "unknown" && !one.has_job;
+            const bool awaits_choice =
+                one.is_primary_suspect && one.sync == "unknown" && (!one.has_job || one.is_job_paused);
             const bool awaits_table = one.next_command == "penumbra schema copy" && world_.view.rejected > 0 &&
                                       elapsed() > began + kLongestWaitForTable;
             if (awaits_table || (awaits_choice && elapsed() > began + Seconds(60) && !one.next_command.empty()))
