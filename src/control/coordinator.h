@@ -206,8 +206,13 @@ class Coordinator {
     CleanupLog cleanups_{book_};
     LogLimit flush_log_{Seconds(60)};
     RestartWatch restarts_{book_, surroundings_.source, surroundings_.target, surroundings_.evidence.recent_writes};
-    LossWatch losses_{book_,     surroundings_.source,   surroundings_.target,
-                      restarts_, options_.tenant_column, surroundings_.sample};
+    LossWatch losses_{book_,
+                      surroundings_.source,
+                      surroundings_.target,
+                      restarts_,
+                      *surroundings_.pending_ddl,
+                      options_.tenant_column,
+                      surroundings_.sample};
     RestoreCheck restore_check_{options_, surroundings_, book_};
     RoutePublisher routes_{options_, surroundings_, book_, replay_scopes_, tables_};
     Takeovers takeovers_{book_};

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "base/inject.h"
+#include "sync/io/truncation.h"
 #include "sync/rows/schema_check.h"
 
 namespace penumbra::control {
@@ -93,18 +94,25 @@ void LossWatch::see_truncation(const sync::Finding& finding) {
     if (INJECT("control.ignore_truncate")) return;
     const auto why = fmt::format("{}.{} was truncated on the {} alone", finding.table.first, finding.table.second,
                                  routing::to_string(routing::other(finding.primary)));
+    // A primary that has returned from older files has forgotten a client's TRUNCATE.
+    const bool may_be_clients = changes_.was_emptied_since(finding.table.first, finding.table.second,
+                                                           *finding.truncated_at - sync::kOneTruncate * 1000) ||
+                                INJECT("control.blame_primary_for_truncate");
     std::size_t affected = 0;
     for (const auto id : finding.scopes) {
         const auto* migration = book_.find(id);
         if (!migration || !routing::is_shadowed(migration->phase) ||
-            routing::primary_of(migration->phase) != finding.primary || migration->sync.is_primary_suspect())
+            routing::primary_of(migration->phase) != finding.primary ||
+            (migration->sync.is_primary_suspect() && may_be_clients))
             continue;
         const auto& record = migration->sync;
         auto& doubted_at = truncations_[{id, finding.table}];
         // A verify of other rows renews the proof too. Its time therefore counts only for what an earlier process saw.
+        // A verify of a suspect primary blames it for every difference.
+        const bool is_verified = record.full_verify && !record.is_primary_suspect();
         const auto known_until =
             std::max({doubted_at, migration->shadow_since.value_or(0), record.switched_at.value_or(0),
-                      record.full_verify ? record.full_verify->started_at : WallMicros{0},
+                      is_verified ? record.full_verify->started_at : WallMicros{0},
                       std::min(record.proven_at.value_or(0), *watches_since_)});
         if (*finding.truncated_at <= known_until) continue;
         // Each node has recorded its own time.

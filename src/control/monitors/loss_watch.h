@@ -13,6 +13,7 @@
 
 #include "base/log.h"
 #include "control/monitors/restart_watch.h"
+#include "schema/owed_schema.h"
 #include "sync/sample/sample_context.h"
 #include "sync/sample/sample_size.h"
 
@@ -27,10 +28,11 @@ class LossWatch {
     using Sample = std::function<Task<Status>(std::vector<routing::ScopeId>, sync::SampleSize, Deadline)>;
 
     LossWatch(Book& book, ClusterView& source, ClusterView& target, const RestartWatch& restarts,
-              routing::TenantColumns tenant_column, Sample sample)
+              const schema::OwedSchema& changes, routing::TenantColumns tenant_column, Sample sample)
         : book_(book),
           sides_{{{&source}, {&target}}},
           restarts_(restarts),
+          changes_(changes),
           tenant_column_(std::move(tenant_column)),
           sample_(std::move(sample)) {}
 
@@ -63,6 +65,7 @@ class LossWatch {
     Book& book_;
     std::array<Watched, 2> sides_;
     const RestartWatch& restarts_;
+    const schema::OwedSchema& changes_;
     const routing::TenantColumns tenant_column_;
     const Sample sample_;
     /// Tables that a verify at ALL has had to heal since the ring last changed.

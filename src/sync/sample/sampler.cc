@@ -85,7 +85,7 @@ void report_truncation(const SampleContext& context, const SamplePass& pass, con
 
 /// The picked rows may not show a TRUNCATE: later writes bring them back, and late ones to single replicas. A failed
 /// read goes to `warn` and leaves the sample complete, because the rows show most losses.
-Task<Status> find_truncations(const SampleContext* context, SamplePass* pass, std::vector<Extent::TableName> tables,
+Task<Status> find_truncations(const SampleContext* context, SamplePass* pass,
                               const std::function<void(const Error&)>* warn) {
     auto options = pass->reads.options;
     options.budgets.clear();
@@ -104,7 +104,9 @@ Task<Status> find_truncations(const SampleContext* context, SamplePass* pass, st
         }
         recorded[static_cast<std::size_t>(side)] = std::move(all).value();
     }
-    for (const auto& name : tables) report_truncation(*context, *pass, name, recorded);
+    // A table in doubt counts too. Its verify may take the missing rows for deletions that the primary has lost.
+    for (const auto* table : tables_in_scope(*pass->router->schema(), {}, ""))
+        report_truncation(*context, *pass, {table->keyspace, table->name}, recorded);
     co_return ok();
 }
 
@@ -277,7 +279,8 @@ Task<Status> Sampler::run_pass(PassPtr pass, SampleSize size) {
         warn("cannot read when tables were truncated; only the sampled rows can show a TRUNCATE", error);
     };
     std::vector<Task<Status>> beside;
-    if (!tables.empty()) beside.push_back(find_truncations(&context_, pass.get(), tables, &warn_of_records));
+    if (!pass->scopes.empty() && pass->router && pass->router->schema())
+        beside.push_back(find_truncations(&context_, pass.get(), &warn_of_records));
     auto sweeping = sweep(pass.get(), tables, points, std::move(beside));
     auto sampled = co_await std::move(sweeping);
     // The next sample looks for a new loss in all tables, which is more urgent than the largest ones.

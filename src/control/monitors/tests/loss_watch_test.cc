@@ -22,7 +22,8 @@ TEST(LossWatch, LaterFindingsAfterAJoinLeaveTheKeyspacesDoubtAsItIs) {
         Book book(store);
         book.load({migration});
         const RestartWatch restarts(book, source, target, nullptr);
-        LossWatch losses(book, source, target, restarts, {}, {});
+        const schema::OwedSchema changes;
+        LossWatch losses(book, source, target, restarts, changes, {}, {});
         target.hosts = {"a"};
         losses.poll();
         target.hosts = {"a", "b"};
