@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/inject.h"
 #include "control/readiness/probe_window.h"
 #include "control/readiness/verdict.h"
 #include "cql/types/type.h"
@@ -106,8 +107,13 @@ Task<std::vector<std::string>> UserGate::problems_of(const proxy::Usage::User* u
         if (!is_accepted || !lacking.empty()) outdated_.erase(user->id);
     }
     if (!is_accepted) problems.push_back(fmt::format("{} {} {}", login->user, kCannotLogIn, cluster));
+    RequiredRights required_here;
+    if (!lacking.empty() && !INJECT("control.ignore_views_of_primary")) required_here.set_schema(current_.schema());
+    const auto is_refused_here = [&](const proxy::UsedPermission& used) {
+        return here.rights && (!is_allowed(*here.rights, used) || !required_here.missing(*here.rights, {used}).empty());
+    };
     for (const auto& right : lacking) {
-        if (here.rights && !is_allowed(*here.rights, right.reason)) continue;
+        if (is_refused_here(right.reason)) continue;
         const auto grant = fmt::format("GRANT {} TO {}", right.grant, cql::quote_identifier(login->user));
         problems.push_back(fmt::format("the {} needs {}", cluster, next_.for_operator(grant)));
     }
