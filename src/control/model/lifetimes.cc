@@ -97,8 +97,8 @@ Markers markers_of(const cql::Table& table, const Guesses& guesses) {
     const auto& migration = guesses.migration;
     const auto kind = Observation::guessed_markers_on(guesses.side);
     const bool is_inherited = awaits_earlier_copy(table, guesses);
-    // The first releases recorded no guesses. Past the capacity, one in the default scope stands for all scopes.
     const bool is_on_both = lacks_originals(table, guesses);
+    // The first releases recorded no guesses. Past the capacity, one in the default scope stands for all scopes.
     const bool has_guesses =
         is_on_both ||
         (is_inherited && table.columns.size() == table.partition_key().size() + table.clustering().size()) ||
