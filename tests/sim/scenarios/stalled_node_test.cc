@@ -70,13 +70,13 @@ TEST(StalledNode, ALoginMovesFromANodeThatStallsDuringThePasswordCheck) {
         world.site(Side::source).cluster().set_login_time(Millis(500));
         const auto select = scenario.partition("acme").select();
         const auto began = elapsed();
-        std::vector<std::future<std::string>> reads;
-        for (int count = 0; count < 6; ++count) {
-            reads.push_back(std::async(std::launch::async, [&] {
+        std::vector<std::future<std::string>> reads(6);
+        for (auto& read : reads) {
+            read = std::async(std::launch::async, [&] {
                 Client client(world.deployment.contact_points(), world.application.login_of(kReader));
                 const auto rows = client.execute({select});
                 return rows ? std::string() : rows.error().what;
-            }));
+            });
         }
         std::this_thread::sleep_for(Millis(200));  // Every node is checking a password.
         world.site(Side::source).freeze(0);
