@@ -121,7 +121,9 @@ std::string_view obstacle_of(World& world, const MigrationView& migration, const
             if (!owner || owner->name != migration.name) continue;
             const auto on_primary = columns_on(world, migration.primary(), table);
             const auto on_shadow = columns_on(world, other(migration.primary()), table);
-            has_table |= on_primary.has_value();
+            // A RENAME of unknown outcome may have taken the table from a migration of tenants.
+            has_table |=
+                on_primary && (migration.tenants.empty() || std::ranges::count(*on_primary, table.key_columns[0]) > 0);
             if (!on_primary && (on_shadow || table.is_in_use)) return "move_without_table_on_primary";
             if (on_primary && on_shadow && on_primary != on_shadow && (!table.is_in_use || world.has_lost_disk))
                 return "move_with_half_a_schema_change";
