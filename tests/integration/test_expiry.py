@@ -104,6 +104,25 @@ def test_a_short_gc_grace_on_the_target_closes_a_gate(penumbra, both, keyspace) 
     assert named in str(process.http("GET", "/v1/check")[1])
 
 
+@pytest.mark.slow
+def test_retiring_the_source_names_the_copied_locks(penumbra, both, keyspace, source) -> None:
+    create_tables(
+        both, "CREATE TABLE locks (tenant text, name int, PRIMARY KEY (tenant, name)) WITH default_time_to_live = 3600"
+    )
+    both[0].execute("INSERT INTO locks (tenant, name) VALUES ('acme', 1)")
+    with behind_relay(source) as (relayed, relay):
+        process = penumbra(*FLAGS, source=relayed)
+        move(process, keyspace, "acme", "target_primary")
+        assert f"{keyspace}.locks" in closed_gates(process, "complete", "acme")["lifetimes_over"]
+        relay.set("cut")
+
+        def dry_run() -> tuple[int, dict]:
+            return process.http("POST", "/v1/clusters/source/retire", {"dry_run": True})
+
+        eventually(lambda: dry_run()[0] == 200, "the source is down")
+        assert f"{keyspace}.locks" in process.cli("cluster", "retire", "source")
+
+
 def append_steadily(app, keyspace: str, stop: threading.Event) -> None:
     """Sends 300 appends a second, each of which is pending until its resync."""
     append = app.prepare(f"UPDATE {keyspace}.feeds SET events = events + [1] WHERE tenant = 'acme' AND id = ?")

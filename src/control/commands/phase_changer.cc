@@ -80,7 +80,10 @@ Task<ChangeReport> PhaseChanger::change(ChangeOrder order) {
 Task<ChangeReport> PhaseChanger::confirm(Migration migration, ChangeOrder order) {
     const auto goal = order.command == Command::switch_ && !order.reason.empty() ? order.to : std::nullopt;
     ChangeReport report;
-    if (!goal) report = co_await try_change(order, nullptr);
+    const auto keys = check_restored_keys(migration, book_.tables(), surroundings_.schemas(), options_.tenant_column,
+                                          book_.pointers());
+    if (!keys) report.refusal = keys.error();
+    if (keys && !goal) report = co_await try_change(order, nullptr);
     // Its requests are refused meanwhile, so none sees the phases in between.
     for (auto phase = migration.phase; goal && phase != *goal && !order.dry_run && !report.refusal; phase = report.to) {
         auto step = order;

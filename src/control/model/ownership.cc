@@ -26,6 +26,47 @@ bool is_same_table(const std::string& identity, const cql::Table& table) {
     return identity.starts_with(to_string(table.id));
 }
 
+/// A table whose tenant key is not the stored one, although a migration depends on it.
+struct KeyChange {
+    const cql::Table* table = nullptr;
+    routing::Side side = routing::Side::source;
+    const Migration* restored = nullptr;  ///< one that has begun, if the phases of all those come from a backup
+
+    std::string why() const {
+        if (restored == nullptr) {
+            return fmt::format(
+                "the tenant column of {} was changed on the {}, which would give its rows to another cluster. Rename "
+                "the column back there, or drop the table",
+                table->cql_name(), routing::to_string(side));
+        }
+        return fmt::format(
+            "the tenant column of {} was changed on the {} after the backup. If it was renamed directly while tenants "
+            "were moving, rename it back. Otherwise cancel {} and the table's other migrations with --force, and "
+            "then name their phases",
+            table->cql_name(), routing::to_string(side), restored->name);
+    }
+};
+
+std::optional<KeyChange> key_change_of(const TableName& name, const TableRecord& record, const Schemas& schemas,
+                                       const routing::TenantColumns& columns,
+                                       const std::vector<const Migration*>& migrations) {
+    for (const auto side : routing::kSides) {
+        const auto at = static_cast<std::size_t>(side);
+        const auto* table = table_in(schemas[at], name);
+        if (table == nullptr || !is_same_table(record.identity[at], *table) ||
+            tenant_key_of(*table, columns) == record.tenant_key || !pins_tenant_key(*table, migrations))
+            continue;
+        KeyChange change{table, side};
+        for (const auto* migration : migrations) {
+            if (migration->phase == routing::Phase::source_only || !migration->scope.names(*table)) continue;
+            if (!migration->sync.is_unconfirmed || INJECT("control.trust_restored_key")) return KeyChange{table, side};
+            change.restored = migration;
+        }
+        return change;
+    }
+    return std::nullopt;
+}
+
 }  // namespace
 
 TableRecord record_of(const TableName& name, const TableRecord& before, const Schemas& schemas,
@@ -152,20 +193,20 @@ std::vector<routing::ClosedTable> disputed_tables(const TableRecords& records, c
                                             contested->cql_name())});
             continue;
         }
-        for (const auto side : routing::kSides) {
-            const auto at = static_cast<std::size_t>(side);
-            const auto* table = table_in(schemas[at], name);
-            if (table == nullptr || !is_same_table(record.identity[at], *table) ||
-                tenant_key_of(*table, columns) == record.tenant_key || !pins_tenant_key(*table, migrations))
-                continue;
-            disputed.push_back({name.first, name.second, routing::ClosedTable::Rows::all,
-                                fmt::format("the tenant column of {} was changed on the {}, which would give its rows "
-                                            "to another cluster. Rename the column back there, or drop the table",
-                                            table->cql_name(), routing::to_string(side))});
-            break;
-        }
+        if (const auto change = key_change_of(name, record, schemas, columns, migrations))
+            disputed.push_back({name.first, name.second, routing::ClosedTable::Rows::all, change->why()});
     }
     return disputed;
+}
+
+Status check_restored_keys(const Migration& migration, const TableRecords& records, const Schemas& schemas,
+                           const routing::TenantColumns& columns, const std::vector<const Migration*>& migrations) {
+    for (const auto& [name, record] : records) {
+        const auto change = key_change_of(name, record, schemas, columns, migrations);
+        if (change && change->restored != nullptr && migration.scope.names(*change->table))
+            return fail(Errc::conflict, change->why());
+    }
+    return ok();
 }
 
 std::vector<routing::ClosedTable> undecided_tables(const std::set<TableName>& earlier, const Schemas& schemas,

@@ -120,6 +120,11 @@ std::vector<routing::ClosedTable> disputed_tables(const TableRecords& records, c
                                                   const routing::TenantColumns& columns,
                                                   const std::vector<const Migration*>& migrations);
 
+/// Fails while a table of the migration is disputed only by the phases of a backup. A confirmed phase would leave the
+/// rename as the only remedy, which is wrong if the migration was cancelled before the key changed.
+Status check_restored_keys(const Migration& migration, const TableRecords& records, const Schemas& schemas,
+                           const routing::TenantColumns& columns, const std::vector<const Migration*>& migrations);
+
 /// Whether another tenant key of this table would move rows into or out of a migration that has begun.
 bool pins_tenant_key(const cql::Table& table, const std::vector<const Migration*>& migrations);
 

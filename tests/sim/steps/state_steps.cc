@@ -1,6 +1,7 @@
 // The verbs of `penumbra state`, each with the event that calls for it.
 
 #include <algorithm>
+#include <functional>
 #include <map>
 #include <ranges>
 #include <thread>
@@ -43,17 +44,31 @@ void back_up(World& world, Dice& /*dice*/) {
 }
 
 /// Repeats a command that is refused while Penumbra or its fleet starts.
-void insist(World& world, const Words& words) {
+void insist(World& world, const Words& words, const std::function<void(const std::string&)>& on_refusal = {}) {
     constexpr int kAttempts = 6;
-    for (int attempt = 0; attempt < kAttempts && !world.command(words).succeeded(); ++attempt)
+    for (int attempt = 0; attempt < kAttempts; ++attempt) {
+        const auto result = world.command(words);
+        if (result.succeeded()) return;
+        if (on_refusal) on_refusal(result.errors);
         std::this_thread::sleep_for(Seconds(1 << attempt));
+    }
+}
+
+/// The application renames a key only through the proxy, so the operator cancels the migration that the refusal names.
+void accept_renamed_key(World& world, const std::string& refusal) {
+    const auto migrations = world.view.migrations;
+    for (const auto& migration : migrations) {
+        if (refusal.find(fmt::format("Otherwise cancel {} ", migration.name)) != std::string::npos)
+            world.command({"cancel", migration.name, "--force", "--reason", "restored"});
+    }
 }
 
 void confirm(World& world, const std::string& name, routing::Phase phase) {
     world.refresh();
     const auto* const migration = world.view.find(name);
-    if (migration && (migration->is_unconfirmed() || migration->phase != phase))
-        insist(world, {"switch", name, "--to", std::string(to_string(phase)), "--force", "--reason", "restored"});
+    if (!migration || (!migration->is_unconfirmed() && migration->phase == phase)) return;
+    const Words words{"switch", name, "--to", std::string(to_string(phase)), "--force", "--reason", "restored"};
+    insist(world, words, [&world](const std::string& refusal) { accept_renamed_key(world, refusal); });
 }
 
 Words creation_of(const MigrationView& migration) {
