@@ -111,6 +111,7 @@ Task<Status> Verify::examine(SplitRun* run, std::vector<RowKey> keys, bool* is_b
         const bool repairs = options_.repair == Repair::yes && treatment >= Treatment::add;
         Reconciler reconciler(run->work, options_.expiry_tolerance, repairs ? Fix::repair : Fix::report);
         const auto open_before = open_findings(run->work.report);
+        const auto left_before = run->work.report.markers_left;
         auto examining = repairs
                              ? repair_and_confirm(run, &reconciler, options_.expiry_tolerance, std::move(group.second))
                              : reconciler.examine(shape, std::move(group.second));
@@ -119,6 +120,10 @@ Task<Status> Verify::examine(SplitRun* run, std::vector<RowKey> keys, bool* is_b
             note(unequal_, table, tokens);
             if (treatment <= Treatment::add) shows_loss_ = true;
         }
+        // A key-only row that seems to have expired may be a write that the primary has lost.
+        if (treatment <= Treatment::add && run->work.report.markers_left > left_before &&
+            !INJECT("sync.take_lost_row_for_expired"))
+            note(undecided_, table, tokens);
         CO_TRY(std::move(examined));
     }
     co_return ok();

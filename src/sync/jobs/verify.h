@@ -63,7 +63,8 @@ class Verify {
     std::atomic<std::uint64_t> differing_splits_{0};
     std::mutex mutex_;  ///< guards the rest
     Extent::Tables unequal_;
-    /// Rows of a suspect primary whose differences a pending write may explain. They count if other rows show a loss.
+    /// Rows of a suspect primary whose differences a pending write or an expiry may explain. They count if other rows
+    /// show a loss.
     Extent::Tables undecided_;
     std::atomic<bool> shows_loss_{false};
 };

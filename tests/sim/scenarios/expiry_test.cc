@@ -192,6 +192,35 @@ TEST(Expiry, APowerLossOfTheSourcesSiteCopiesNoExpiredLockBack) {
     });
 }
 
+// After a restart of Penumbra, each key-only row of the target may be a copy.
+TEST(Expiry, ALockThatThePrimaryHasLostIsNoExpiry) {
+    Scenario::play({}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        move_locks(scenario, 1, 2, Phase::shadow_sync);
+        show_ttl(scenario);
+        std::this_thread::sleep_for(Seconds(32));  // The source syncs the copied rows.
+        write_lock(scenario, "UPDATE shop.locks SET owner = 2", "= 1");
+        Client client(scenario.deployment().contact_points());
+        ASSERT_TRUE(client.execute({"INSERT INTO shop.locks (tenant_id, name) VALUES ('acme', 7) IF NOT EXISTS"}));
+        const auto has_lock = [&world](Side side) {
+            const auto* const select = "SELECT name FROM shop.locks WHERE tenant_id = 'acme' AND name = 7";
+            return !world.site(side).cluster().read(select).value().rows.empty();
+        };
+        Scenario::await("the replay", Seconds(2), [&] { return has_lock(Side::target); });
+        world.disturbances.mark();
+        world.explain_differences();
+        world.site(Side::source).kill_all();
+        world.site(Side::source).cluster().lose_last_writes(Seconds(5));
+        ASSERT_TRUE(scenario.deployment().stop(scenario.deployment().proxies().front()));
+        world.site(Side::source).start();
+        scenario.deployment().start_all();
+        std::this_thread::sleep_for(Seconds(70));  // The resyncs and the search would remove the row.
+        ASSERT_TRUE(has_lock(Side::target));
+        succeed(world, {"failover", "acme", "--to", "target"});
+        Scenario::await("the repair", Seconds(60), [&] { return has_lock(Side::source); });
+    });
+}
+
 // The source may not have synced the locks, so no read tells whether they have expired or are lost.
 TEST(Expiry, AGateNamesLocksThatARepairHasCopiedBack) {
     Scenario::play({}, [](Scenario& scenario) {
@@ -437,6 +466,25 @@ TEST(Expiry, StatusSaysAtOnceAfterARestartThatLocksCannotEnd) {
         Scenario::await("the report", Seconds(3), [&] {
             return !cli::text_or_empty(scenario.get("/v1/migrations/acme"), "health/overdue_expiry").empty();
         });
+    });
+}
+
+TEST(Expiry, StatusSaysThatLocksWaitForAFormerLeadersJournal) {
+    Scenario::play({"fleet"}, [](Scenario& scenario) {
+        auto& former = scenario.leader();
+        move_locks(scenario, 1, 1);
+        scenario.set_links(Side::source, network::cut);
+        write_lock(scenario, "UPDATE shop.locks SET owner = 2", "= 1");
+        scenario.deployment().kill(former);
+        EXPECT_NE(&scenario.leader(), &former);
+        // Each new schema makes the search look at its migrations again.
+        for (int count = 0; count < 7; ++count) {
+            scenario.world()
+                .site(Side::target)
+                .execute(fmt::format("CREATE TABLE shop.notes{} (id int PRIMARY KEY)", count));
+            std::this_thread::sleep_for(Seconds(10));  // The report is due after a minute.
+        }
+        EXPECT_NE(cli::text_or_empty(scenario.get("/v1/migrations/acme"), "health/overdue_expiry"), "");
     });
 }
 
