@@ -122,6 +122,10 @@ Task<std::optional<Unmirrored>> mirror_role_change(ShardServices* shard, ClientP
         co_return Unmirrored{"Penumbra logs in to that cluster with this role, and never changes it", true};
     const auto login = client->identity().login(other, Role::primary);
     if (!login) co_return Unmirrored{"this client has no login there"};
+    // A cluster that is up replaces a lost control connection within a few round trips.
+    const auto is_settled = [&cluster] { return cluster.is_connected() || cluster.is_down(); };
+    if (!INJECT("proxy.take_reconnect_for_outage"))
+        co_await cluster.changed().wait_until(Deadline::in(Shard::here().clock(), Seconds(1)), is_settled);
     const auto& pending = *shard->context().owed_schema;
     const auto is_due = [](const auto& change) { return change.state == schema::OwedSchemaChange::State::owed; };
     schema::RoleOutcome outcome{Kind::not_taken, "it is not reachable"};
