@@ -279,6 +279,8 @@ MakeMover sync_movers(std::vector<MoverShard> shards, sync::LiveTraffic& traffic
                 // Cells keep their timestamps, but a copy would overwrite the shadow's lists and counters.
                 const bool only_adds = order.migration.sync.has_only_copy && !INJECT("control.copy_over_only_copy");
                 if (only_adds) options.treatment = sync::Treatment::add;
+                // A row that the shadow lacks may be one whose deletion the primary has lost.
+                options.saves_additions = only_adds && !INJECT("control.copy_without_undo");
                 if (options.is_preloaded || only_adds) scan.lessor = nullptr;  // A member would not know.
                 return std::make_unique<MoverOf<sync::Copy>>(std::move(guesses), std::move(pair), std::move(options),
                                                              std::move(scan));

@@ -113,20 +113,23 @@ Task<Result<CopiedPage>> copy_page(SplitRun* run, SplitReader* reader) {
     co_return copied;
 }
 
-/// A Work of its own keeps these rows out of the copy's counts.
-Task<Status> compare_again(SplitRun* run) {
+/// Returns the rows that it could not read. A Work of its own keeps the rows out of the copy's counts.
+Task<Result<decltype(SplitRun::unread)>> repair_split(SplitRun* run) {
     Work work(run->work.pair, run->work.options, run->work.stop);
     work.options.copied_side.reset();  // A copy does not see pending writes, so it must end no row.
     Reconciler reconciler(work, kCopyTolerance, Fix::repair);
     SplitRun again(work, run->split);
     const auto examiner = examiner_of(reconciler, run->split.shape);
-    auto compared = co_await compare_split(&again, &examiner);
-    run->unread = std::move(again.unread);
-    co_return compared;
+    AWAIT_OK(compare_split(&again, &examiner));
+    co_return std::move(again.unread);
 }
 
 Task<Status> copy_split(SplitRun* run) {
     auto& work = run->work;
+    // Only a comparison tells which rows the shadow lacks. The copy meets the unreadable rows again.
+    if (work.options.saves_additions) {
+        AWAIT_OK(repair_split(run));
+    }
     Reconciler reconciler(work, kCopyTolerance, Fix::repair);
     auto reader = run->read_primary();
     bool may_have_restored = false;
@@ -145,8 +148,8 @@ Task<Status> copy_split(SplitRun* run) {
     }
     run->close(reader, work.pair.primary);
     if (!may_have_restored) co_return ok();
-    auto compared = co_await compare_again(run);
-    co_return compared;
+    AWAIT_VALUE(run->unread, repair_split(run));
+    co_return ok();
 }
 
 /// The tables of the scope that are not in `known` yet.
