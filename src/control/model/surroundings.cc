@@ -222,6 +222,25 @@ void doubt_markers(const Doubts& doubts, const sync::Pair& pair, const sync::Evi
     }
 }
 
+/// The same for a shadow with the originals. The copies on the primary have no TTL either, so no cluster may have it.
+void doubt_originals(const Doubts& doubts, const sync::Pair& pair, const sync::Evidence& evidence) {
+    const auto schema = pair.from.schema();
+    if (!schema || INJECT("control.trust_originals_after_loss")) return;
+    for (const auto* table : sync::tables_in_scope(*schema, pair.scope, pair.tenant_column)) {
+        const auto is_lost = [table](const Doubt& one) {
+            return one.cause == Doubt::Cause::shadow_lost && !one.is_sample && one.is_of_old_rows &&
+                   !one.rows.tokens_of({table->keyspace, table->name}).empty();
+        };
+        if (std::ranges::none_of(doubts, is_lost) ||
+            !evidence.observations->holds_for(sync::Observation::guessed_markers_on(pair.primary), table->keyspace,
+                                              table->name, pair.scope_id))
+            continue;
+        evidence.observations->add(
+            {sync::Observation::Kind::guessed_markers_on_both, table->keyspace, table->name, {}, pair.scope_id},
+            Shard::here().clock().wall_micros());
+    }
+}
+
 }  // namespace
 
 MakeMover sync_movers(std::vector<MoverShard> shards, sync::LiveTraffic& traffic, sync::RangeLock& range_lock,
@@ -314,6 +333,7 @@ MakeMover sync_movers(std::vector<MoverShard> shards, sync::LiveTraffic& traffic
                     verify.work.copied_side = copied;
                 // The search lists only the copied side, and must not take a row's only copy for an expired one.
                 if (copied != primary && !has_only_copy) doubt_markers(sync.doubts, pair, verify.work.evidence);
+                if (copied == primary) doubt_originals(sync.doubts, pair, verify.work.evidence);
                 // The target may have rows from an earlier attempt. The source had no rows of its own at the switch.
                 verify.work.newer_since = forward && !has_only_copy ? order.migration.shadow_since.value_or(0)
                                                                     : std::numeric_limits<std::int64_t>::min();
