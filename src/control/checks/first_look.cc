@@ -10,16 +10,27 @@ namespace penumbra::control {
 
 namespace {
 
-/// The table with the columns that both clusters can be asked for. Nothing if its keys differ.
-std::optional<cql::Table> common_part(const Schemas& schemas, const TableName& name) {
+bool is_key(const cql::ColumnDef& column) {
+    return column.kind == cql::ColumnKind::partition_key || column.kind == cql::ColumnKind::clustering;
+}
+
+/// By Side: the table with the columns that both clusters have. Nothing if its keys differ in more than their names.
+std::optional<std::array<cql::Table, 2>> common_parts(const Schemas& schemas, const TableName& name) {
     const auto* source = schemas[0]->table(name.first, name.second);
     const auto* target = schemas[1]->table(name.first, name.second);
     if (!source || !target) return std::nullopt;
-    auto table = *source;
-    std::erase_if(table.columns, [&](const auto& column) { return std::ranges::count(target->columns, column) == 0; });
-    const auto key_size = [](const cql::Table& one) { return one.partition_key().size() + one.clustering().size(); };
-    if (key_size(table) != key_size(*source) || key_size(table) != key_size(*target)) return std::nullopt;
-    return table;
+    const auto has_twin = [](const cql::Table* table, cql::ColumnDef column) {
+        return std::ranges::any_of(table->columns, [&column](const cql::ColumnDef& twin) {
+            if (is_key(column) && !INJECT("control.skip_renamed_key")) column.name = twin.name;
+            return column == twin;
+        });
+    };
+    std::array parts{*source, *target};
+    std::erase_if(parts[0].columns, [&](const auto& column) { return !has_twin(target, column); });
+    std::erase_if(parts[1].columns, [&](const auto& column) { return !has_twin(source, column); });
+    const auto key_size = [](const cql::Table& one) { return std::ranges::count_if(one.columns, is_key); };
+    if (key_size(parts[0]) != key_size(*source) || key_size(parts[1]) != key_size(*target)) return std::nullopt;
+    return parts;
 }
 
 }  // namespace
@@ -39,10 +50,10 @@ Task<std::set<std::string>> FirstLook::advance(Deadline by, std::function<bool(c
         std::vector<std::pair<OpenTable, cql::Table>> asked;
         std::vector<Task<Result<bool>>> looks;
         for (; !open_->empty() && looks.size() < kTablesAtOnce; open_->pop_front()) {
-            const auto table = common_part(schemas, open_->front().name);
-            if (!table || moved.contains(table->keyspace) || !is_wanted(*table)) continue;
-            asked.emplace_back(open_->front(), *table);
-            looks.push_back(find_later_write(sessions_[0], sessions_[1], *table, columns_));
+            const auto parts = common_parts(schemas, open_->front().name);
+            if (!parts || moved.contains(parts->front().keyspace) || !is_wanted(parts->front())) continue;
+            asked.emplace_back(open_->front(), parts->front());
+            looks.push_back(find_later_write(sessions_[0], sessions_[1], *parts, columns_));
         }
         const auto answers = co_await when_all(std::move(looks));
         for (std::size_t at = 0; at < asked.size(); ++at) {

@@ -73,10 +73,10 @@ void add_later_writes(const RowSample::Key& partition, const RowSample::Partitio
     found.is_certain |= has_times && !target.is_cut && std::ranges::any_of(source.rows, is_deleted);
 }
 
-/// Reads the samples of one table.
+/// Reads the samples of one table on one cluster.
 class StampReader {
   public:
-    explicit StampReader(const cql::Table& table) : table_(table) {
+    StampReader(cluster::Session* session, const cql::Table& table) : session_(session), table_(table) {
         std::vector<std::string> keys;
         for (const auto* key : table.partition_key()) keys.push_back(cql::quote_identifier(key->name));
         select_ = fmt::format("SELECT token({})", fmt::join(keys, ", "));
@@ -101,15 +101,15 @@ class StampReader {
     std::size_t partitions_at_once() const { return may_be_large_ ? 1 : kSampledLookups; }
 
     /// The first rows in token order. Returns the token below which no partition is missing.
-    Task<Result<std::int64_t>> read_first(cluster::Session* session, RowSample* sample) const {
+    Task<Result<std::int64_t>> read_first(RowSample* sample) const {
         const auto until = step_deadline();
         const std::vector<cql::Cell> none;
         auto text = select_ + fmt::format(" PER PARTITION LIMIT {}", kRowsOfPartition);
-        auto rows = co_await session->execute(text, none, page_options(*session, {}));
+        auto rows = co_await session_->execute(text, none, page_options({}));
         // Cassandra before 3.6 has no PER PARTITION LIMIT.
         if (!rows && sync::classify(rows.error()) != sync::Failure::passing) {
             text = select_;
-            rows = co_await session->execute(text, none, page_options(*session, {}));
+            rows = co_await session_->execute(text, none, page_options({}));
         }
         RowSample::Partition* last = nullptr;
         for (std::size_t count = 0;;) {
@@ -119,8 +119,8 @@ class StampReader {
             count += rows.value().size();
             if (!rows.value().paging_state()) co_return std::numeric_limits<std::int64_t>::max();
             if (count >= kSampledRows || until.passed(Shard::here().now())) break;
-            const auto next = page_options(*session, *rows.value().paging_state());
-            rows = co_await session->execute(text, none, next);
+            const auto next = page_options(*rows.value().paging_state());
+            rows = co_await session_->execute(text, none, next);
         }
         if (last == nullptr) co_return std::numeric_limits<std::int64_t>::min();
         last->is_cut = true;
@@ -128,14 +128,14 @@ class StampReader {
     }
 
     /// Reads on through the table, and adds the rows that were written last.
-    Task<Result<std::vector<LaterWrites::Cell>>> read_newest(cluster::Session* session, RowSample* sample) const {
+    Task<Result<std::vector<LaterWrites::Cell>>> read_newest(RowSample* sample) const {
         const auto until = step_deadline();
         std::multimap<std::int64_t, std::pair<LaterWrites::Cell, RowSample::Partition>> newest;
         Bytes paging_state;
         const std::vector<cql::Cell> none;
         do {
-            const auto options = page_options(*session, std::move(paging_state));
-            AWAIT_VALUE(const auto rows, session->execute(select_, none, options));
+            const auto options = page_options(std::move(paging_state));
+            AWAIT_VALUE(const auto rows, session_->execute(select_, none, options));
             paging_state = rows.paging_state().value_or(Bytes());
             RowSample page;
             CO_TRY(add(rows, page));
@@ -165,38 +165,38 @@ class StampReader {
         co_return added;
     }
 
-    Task<Status> read_row(cluster::Session* session, const LaterWrites::Cell* row, RowSample* sample) const {
+    Task<Status> read_row(const LaterWrites::Cell* row, RowSample* sample) const {
         std::vector<cql::Cell> values;
         const auto text = select_ + where_of(*row, true, values);
-        AWAIT_VALUE(const auto rows, session->execute(text + " LIMIT 1", values, request_options()));
+        AWAIT_VALUE(const auto rows, session_->execute(text + " LIMIT 1", values, request_options()));
         CO_TRY(add(rows, *sample));
         co_return ok();
     }
 
     /// The first and the last rows of a partition. New rows of a time series are at one of its ends.
-    Task<Status> read_ends(cluster::Session* session, RowSample::Key key, RowSample* sample) const {
+    Task<Status> read_ends(RowSample::Key key, RowSample* sample) const {
         auto& partition = sample->partitions[key];
         const std::vector<cql::Cell> values(key.begin(), key.end());
         const auto limit = fmt::format(" LIMIT {}", kRowsOfPartition);
-        AWAIT_VALUE(const auto head, session->execute(select_ + where_ + limit, values, request_options()));
+        AWAIT_VALUE(const auto head, session_->execute(select_ + where_ + limit, values, request_options()));
         CO_TRY(add(head, *sample));
         partition.is_cut = head.size() == kRowsOfPartition;
         if (!partition.is_cut) co_return ok();
         const auto* first = table_.clustering().front();
         const auto order =
             fmt::format(" ORDER BY {} {}", cql::quote_identifier(first->name), first->descending ? "ASC" : "DESC");
-        AWAIT_VALUE(const auto tail, session->execute(select_ + where_ + order + limit, values, request_options()));
+        AWAIT_VALUE(const auto tail, session_->execute(select_ + where_ + order + limit, values, request_options()));
         CO_TRY(add(tail, *sample));
         co_return ok();
     }
 
     /// Empty if the cell is gone.
-    Task<Result<Bytes>> read_value(cluster::Session* session, const LaterWrites::Cell* cell) const {
+    Task<Result<Bytes>> read_value(const LaterWrites::Cell* cell) const {
         const auto* column = selected_.at(cell->column - 1);
         std::vector<cql::Cell> values;
         const auto text = fmt::format("SELECT {} FROM {}{}", cql::quote_identifier(column->name), table_.cql_name(),
                                       where_of(*cell, column->kind == cql::ColumnKind::regular, values));
-        AWAIT_VALUE(const auto rows, session->execute(text + " LIMIT 1", values, request_options()));
+        AWAIT_VALUE(const auto rows, session_->execute(text + " LIMIT 1", values, request_options()));
         co_return rows.empty() || !rows.cell(0, 0).has_value() ? Bytes() : copy_of(rows.cell(0, 0).bytes());
     }
 
@@ -207,9 +207,9 @@ class StampReader {
         return options;
     }
 
-    cluster::QueryOptions page_options(const cluster::Session& session, Bytes paging_state) const {
+    cluster::QueryOptions page_options(Bytes paging_state) const {
         auto options = request_options();
-        options.page_size = may_be_large_ && !session.is_scylla() ? kLargeRowsInFlight : std::int32_t{kSampledRows};
+        options.page_size = may_be_large_ && !session_->is_scylla() ? kLargeRowsInFlight : std::int32_t{kSampledRows};
         options.paging_state = std::move(paging_state);
         return options;
     }
@@ -251,6 +251,7 @@ class StampReader {
         return partition;
     }
 
+    cluster::Session* session_;
     const cql::Table& table_;
     bool may_be_large_ = false;
     std::string select_, where_;
@@ -283,9 +284,7 @@ namespace {
 
 /// What has been read of one table.
 struct TableLook {
-    cluster::Session* source;
-    cluster::Session* target;
-    const StampReader& reader;
+    const StampReader source, target;
     const cql::Table& table;
     routing::TenantKey tenant;
     RowSample on_source = {}, on_target = {};
@@ -295,7 +294,7 @@ struct TableLook {
 
 /// Reads from the source what it needs to judge the rows of the target.
 Task<Result<bool>> shows_later_write(TableLook* look) {
-    auto& [source, target, reader, table, tenant, on_source, on_target, horizon, newest] = *look;
+    auto& [source, target, table, tenant, on_source, on_target, horizon, newest] = *look;
     std::multimap<std::int64_t, RowSample::Key, std::greater<>> open;  // the last written first
     for (const auto& [key, partition] : on_target.partitions) {
         const bool is_known = partition.token < horizon && !on_source.partitions[key].is_cut;
@@ -305,15 +304,15 @@ Task<Result<bool>> shows_later_write(TableLook* look) {
     const auto until = step_deadline();
     for (auto next = open.begin(); next != open.end() && !until.passed(Shard::here().now());) {
         std::vector<Task<Status>> reads;
-        for (; next != open.end() && reads.size() < 2 * reader.partitions_at_once(); ++next) {
-            reads.push_back(reader.read_ends(source, next->second, &on_source));
-            reads.push_back(reader.read_ends(target, next->second, &on_target));
+        for (; next != open.end() && reads.size() < 2 * source.partitions_at_once(); ++next) {
+            reads.push_back(source.read_ends(next->second, &on_source));
+            reads.push_back(target.read_ends(next->second, &on_target));
         }
         AWAIT_OK(sync::all_succeed(std::move(reads)));
     }
     std::vector<Task<Status>> lookups;
     for (const auto& row : newest) {
-        if (on_source.partitions.contains(row.partition)) lookups.push_back(reader.read_row(source, &row, &on_source));
+        if (on_source.partitions.contains(row.partition)) lookups.push_back(source.read_row(&row, &on_source));
     }
     AWAIT_OK(sync::all_succeed(std::move(lookups)));
     const auto found = later_writes(table, tenant, on_source, on_target);
@@ -322,8 +321,8 @@ Task<Result<bool>> shows_later_write(TableLook* look) {
     auto cell = found.rewritten.begin();
     for (std::size_t count = 0; count < kSampledLookups && cell != found.rewritten.end(); ++count, ++cell) {
         std::vector<Task<Result<Bytes>>> both;
-        both.push_back(reader.read_value(source, &cell->second));
-        both.push_back(reader.read_value(target, &cell->second));
+        both.push_back(source.read_value(&cell->second));
+        both.push_back(target.read_value(&cell->second));
         const auto values = co_await when_all(std::move(both));
         CO_TRY(values[0]);
         CO_TRY(values[1]);
@@ -334,21 +333,21 @@ Task<Result<bool>> shows_later_write(TableLook* look) {
 
 }  // namespace
 
-Task<Result<bool>> find_later_write(cluster::Session* source, cluster::Session* target, cql::Table table,
-                                    routing::TenantColumns columns) {
-    const StampReader reader(table);
-    TableLook look{source, target, reader, table, columns.of(table)};
-    AWAIT_VALUE(const auto target_horizon, reader.read_first(target, &look.on_target));
+Task<Result<bool>> find_later_write(cluster::Session* source, cluster::Session* target,
+                                    std::array<cql::Table, 2> tables, routing::TenantColumns columns) {
+    const auto& table = columns.of(tables[0]).is_in_partition_key() ? tables[0] : tables[1];
+    TableLook look{{source, tables[0]}, {target, tables[1]}, table, columns.of(table)};
+    AWAIT_VALUE(const auto target_horizon, look.target.read_first(&look.on_target));
     if (look.on_target.partitions.empty()) co_return false;
     const bool is_whole =
         target_horizon == std::numeric_limits<std::int64_t>::max() &&
         std::ranges::none_of(look.on_target.partitions, [](const auto& one) { return one.second.is_cut; });
-    AWAIT_VALUE(look.horizon, reader.read_first(source, &look.on_source));
+    AWAIT_VALUE(look.horizon, look.source.read_first(&look.on_source));
     auto found = co_await shows_later_write(&look);
     if (!found || found.value() || is_whole || table.is_counter || INJECT("control.look_at_first_rows_only"))
         co_return found;
     // A tenant that has moved may have changed only a few rows. Those are the newest of the target.
-    AWAIT_VALUE(look.newest, reader.read_newest(target, &look.on_target));
+    AWAIT_VALUE(look.newest, look.target.read_newest(&look.on_target));
     found = co_await shows_later_write(&look);
     co_return found;
 }

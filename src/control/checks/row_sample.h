@@ -1,5 +1,6 @@
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -42,8 +43,8 @@ LaterWrites later_writes(const cql::Table& table, const routing::TenantKey& tena
 
 /// Whether a later write has changed a table that both clusters have. An empty table costs one read. Any other costs
 /// the first 5,000 rows of each cluster, the target's other rows, and both ends of 32 partitions, each for a second at
-/// most, and the values of 32 cells.
-Task<Result<bool>> find_later_write(cluster::Session* source, cluster::Session* target, cql::Table table,
-                                    routing::TenantColumns columns);
+/// most, and the values of 32 cells. `tables` is by Side, and they differ at most in the names of their key columns.
+Task<Result<bool>> find_later_write(cluster::Session* source, cluster::Session* target,
+                                    std::array<cql::Table, 2> tables, routing::TenantColumns columns);
 
 }  // namespace penumbra::control
