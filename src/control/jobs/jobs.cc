@@ -132,7 +132,8 @@ std::optional<Event> event_of(const JobRecord& record, const sync::Checkpoint* c
                               .table_rows = std::move(table_rows),
                               .divergence = report.divergence,
                               .rejected = std::move(rejected),
-                              .schema_only = report.schema_only};
+                              .schema_only = report.schema_only,
+                              .undecided = report.undecided};
 }
 
 }  // namespace

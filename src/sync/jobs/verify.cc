@@ -101,7 +101,11 @@ Task<Status> Verify::examine(SplitRun* run, std::vector<RowKey> keys, bool* is_b
     for (auto& group : groups) {
         const auto treatment = group.first;
         std::vector<TokenRange> tokens;
-        for (const auto& key : group.second) tokens.push_back(TokenRange::of(key.token));
+        bool is_suspect = false;
+        for (const auto& key : group.second) {
+            tokens.push_back(TokenRange::of(key.token));
+            is_suspect |= run->work.limit_of(*shape, key) != Treatment::overwrite;
+        }
         auto& options = run->work.options;
         options.treatment = treatment == Treatment::report ? Treatment::repair : treatment;
         options.on_difference = [this, is_blamed, treatment] {
@@ -121,8 +125,7 @@ Task<Status> Verify::examine(SplitRun* run, std::vector<RowKey> keys, bool* is_b
             if (treatment <= Treatment::add) shows_loss_ = true;
         }
         // A key-only row that seems to have expired may be a write that the primary has lost.
-        if (treatment <= Treatment::add && run->work.report.markers_left > left_before &&
-            !INJECT("sync.take_lost_row_for_expired"))
+        if (is_suspect && run->work.report.markers_left > left_before && !INJECT("sync.take_lost_row_for_expired"))
             note(undecided_, table, tokens);
         CO_TRY(std::move(examined));
     }
@@ -195,8 +198,10 @@ Task<Result<Report>> Verify::run(StopSignal& stop) {
         work, options_.scan, Reads::both, [this](SplitRun* run) { return verify_split(run); }, &meter_);
     AWAIT_OK(scan.run(std::move(shapes)));
     const auto& read = options_.scan.rows;
-    const auto unequal = Extent(std::move(unequal_)) | (shows_loss_ ? Extent(std::move(undecided_)) : Extent());
+    const Extent undecided(std::move(undecided_));
+    const auto unequal = Extent(std::move(unequal_)) | (shows_loss_ ? undecided : Extent());
     work.report.unequal = work.report.unread > 0 ? read : read & (unequal | of_schemas);
+    work.report.undecided = undecided - work.report.unequal;
     if (work.report.unread == 0) work.report.schema_only = (read & of_schemas & Extent(std::move(compared))) - unequal;
     // A switch may follow at once, and must not show a cell that the verify has ignored.
     const auto left = Seconds(work.report.ignored_until) - Micros(work.wall_micros());
