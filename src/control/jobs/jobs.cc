@@ -133,7 +133,7 @@ std::optional<Event> event_of(const JobRecord& record, const sync::Checkpoint* c
                               .divergence = report.divergence,
                               .rejected = std::move(rejected),
                               .schema_only = report.schema_only,
-                              .undecided = report.undecided};
+                              .unnamed = report.unnamed};
 }
 
 }  // namespace

@@ -147,14 +147,14 @@ class Transition {
         sync_.divergence = job.divergence;
         if (read.is_all())
             sync_.full_verify = {verify_.started_at.value_or(0), now_, job.rows, largest_of(job.table_rows)};
-        auto undecided = undecided_doubts(job);
         if (job.state == VerifyState::clean) {
             narrow_doubts({}, job);
             sync_.is_partial = sync_.is_rebuilt = false;
         } else {
             narrow_doubts(job.unequal.empty() ? read : job.unequal, job);
         }
-        for (auto& one : undecided) sync_.doubts.add(std::move(one));
+        if (!job.unnamed.empty() && !INJECT("control.explain_loss_by_backlog"))
+            doubt_both("the clusters differed after a restart of the primary, behind a long backlog", job.unnamed);
         if (sync_.doubts.empty()) return prove(job.skips_shadow_table && !INJECT("control.trust_skipped_table"));
         for (const auto& one : sync_.doubts) {
             if (!one.precedes_verify) outdate_verify(one.why);
@@ -348,19 +348,6 @@ class Transition {
     void see_differences(const std::string& why, Extent rows) {
         sync_.doubts.add({Cause::differs, why, std::move(rows), now_, false, true});
         sync_.doubts.update([&why](Doubt& one) { one.why = one.cause == Cause::differs ? why : one.why; });
-    }
-
-    /// The shadow's doubts about the rows that the verify has left to the replay. The next verify trusts the primary,
-    /// and so leaves a row only to an entry that names it.
-    std::vector<Doubt> undecided_doubts(const event::VerifyEnded& job) const {
-        std::vector<Doubt> open;
-        for (auto one : sync_.doubts) {
-            if (one.leaves_shadow_whole() || INJECT("control.prove_undecided_rows")) continue;
-            one.rows = one.rows & job.undecided;
-            one.precedes_verify = false;
-            if (!one.rows.empty()) open.push_back(std::move(one));
-        }
-        return open;
     }
 
     /// The doubts that the verify has read keep only the rows that it left unequal.

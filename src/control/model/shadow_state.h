@@ -83,7 +83,7 @@ struct VerifyEnded {
     sync::Divergence divergence = {};
     sync::Extent rejected = {};     ///< A write that the shadow has rejected explains a difference in these rows.
     sync::Extent schema_only = {};  ///< see sync::Report
-    sync::Extent undecided = {};    ///< the same
+    sync::Extent unnamed = {};      ///< the same
 };
 
 /// A sample has found differences.

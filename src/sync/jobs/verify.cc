@@ -68,6 +68,10 @@ Verify::Verify(Pair pair, VerifyOptions options) : pair_(std::move(pair)), optio
                                       const OwedResync& row, ColumnSet columns, std::int64_t written_at) {
         const auto drift = drift_of_row(row, columns, written_at);
         if (drift > Drift::form) note(undecided_, {row.keyspace, row.table}, {tokens_of(row)});
+        // The backlog on disk explains any difference, although none of its entries may be for this row.
+        const auto& work = options_.work;
+        if (drift >= Drift::either_behind && !work.owes_resync(row) && !work.has_follow_up(row))
+            note(unnamed_, {row.keyspace, row.table}, {tokens_of(row)});
         return drift;
     };
 }
@@ -198,10 +202,9 @@ Task<Result<Report>> Verify::run(StopSignal& stop) {
         work, options_.scan, Reads::both, [this](SplitRun* run) { return verify_split(run); }, &meter_);
     AWAIT_OK(scan.run(std::move(shapes)));
     const auto& read = options_.scan.rows;
-    const Extent undecided(std::move(undecided_));
-    const auto unequal = Extent(std::move(unequal_)) | (shows_loss_ ? undecided : Extent());
+    const auto unequal = Extent(std::move(unequal_)) | (shows_loss_ ? Extent(std::move(undecided_)) : Extent());
     work.report.unequal = work.report.unread > 0 ? read : read & (unequal | of_schemas);
-    work.report.undecided = undecided - work.report.unequal;
+    work.report.unnamed = Extent(std::move(unnamed_)) - work.report.unequal;
     if (work.report.unread == 0) work.report.schema_only = (read & of_schemas & Extent(std::move(compared))) - unequal;
     // A switch may follow at once, and must not show a cell that the verify has ignored.
     const auto left = Seconds(work.report.ignored_until) - Micros(work.wall_micros());

@@ -66,6 +66,7 @@ class Verify {
     /// Rows of a suspect primary whose differences a pending write or an expiry may explain. They count if other rows
     /// show a loss.
     Extent::Tables undecided_;
+    Extent::Tables unnamed_;  ///< see Report::unnamed
     std::atomic<bool> shows_loss_{false};
 };
 

@@ -100,9 +100,8 @@ struct Report {
     std::vector<Difference> samples;                            ///< the first of the differences
     Extent unequal;      ///< of a whole verify: has every row that it has not found or made equal; add() leaves it
     Extent schema_only;  ///< the part of `unequal` that it has read equal, in tables whose schemas differ
-    /// Rows outside `unequal` that differ in a way that a suspect primary's pending writes may explain. No entry has to
-    /// name them, so the replay may leave them different.
-    Extent undecided;
+    /// Rows of a suspect primary, outside `unequal`, whose differences only entries outside memory can explain.
+    Extent unnamed;
 
     static constexpr std::size_t kMaxSamples = 100;
     /// Whether the rows need no further pass.

@@ -226,7 +226,8 @@ TEST(LostWrites, APendingResyncWaitsForTheCheckOfTheNodes) {
 
 /// The source loses a write while more are pending than `capacities` allow. The verify then does not know their rows,
 /// so it takes every difference for theirs.
-void lose_write_behind_backlog(const Capacities& capacities, const std::function<void(Scenario&, Standby&)>& check) {
+void lose_write_behind_backlog(const Capacities& capacities, const std::function<void(Scenario&, Standby&)>& check,
+                               const std::string& lost = update("feeds", "n = 4242", 1)) {
     Scenario::play({}, [&](Scenario& scenario) {
         auto& world = scenario.world();
         ASSERT_TRUE(world.deployment.stop(world.deployment.proxies().front()));
@@ -234,7 +235,7 @@ void lose_write_behind_backlog(const Capacities& capacities, const std::function
         world.deployment.start_all();
         std::this_thread::sleep_for(Seconds(3));
         Standby standby(scenario);
-        standby.write({update("feeds", "n = 4242", 1)});
+        standby.write({lost});
         scenario.set_links(Side::target, network::cut);
         for (const int id : {2, 3, 4, 5, 2, 3, 4, 5, 1})
             standby.write({update("feeds", "tags = tags + {43}", id, "IF EXISTS")});
@@ -262,6 +263,15 @@ TEST(LostWrites, NoResyncRemovesThemWhileTheUndoLogIsFull) {
 
 TEST(LostWrites, TheResyncOfASpilledEntrySavesThem) {
     expect_lost_write_in_undo_log({.pending_window = 2});
+}
+
+TEST(LostWrites, ABacklogOfOtherRowsDoesNotHideThem) {
+    const auto check = [](Scenario& /*scenario*/, Standby& standby) {
+        std::this_thread::sleep_for(Seconds(40));  // The replay and two verifies end.
+        EXPECT_EQ(standby.health("sync"), "unknown");
+        EXPECT_THAT(standby.rows_on(Side::target), HasSubstr("4242"));
+    };
+    lose_write_behind_backlog({.pending_window = 2}, check, update("feeds", "n = 4242", 6));
 }
 
 TEST(LostWrites, TheResyncOfARangeSavesThem) {

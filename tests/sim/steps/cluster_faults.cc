@@ -114,8 +114,11 @@ void restart_damaged(World& world, Side side, Nanos stopped_at) {
             // lacks. That resync must save what it replaces.
             const bool is_explained = world.features.has(Feature::skewed_clocks) && owner->pending > 0 &&
                                       partition->was_deleted_since(stopped_at - Seconds(1));
-            // The same holds for a token range, which stands for any write while the journal is full.
-            if (is_explained || owner->pending >= capacities().pending_entries) continue;
+            // The same holds for a token range, which stands for any write while the journal is full, and for an entry
+            // that does not fit into memory.
+            if (is_explained || owner->pending >= capacities().pending_entries ||
+                owner->pending > capacities().pending_window)
+                continue;
             const bool is_in_doubt = (owner->sync == "unknown" && !owner->is_primary_suspect) ||
                                      world.site(other(side)).was_killed(stopped_at, elapsed());
             if (!is_in_doubt || has_its_deletions(world, other(side), *partition))
