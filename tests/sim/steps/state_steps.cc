@@ -138,6 +138,7 @@ void confirm_phases(World& world, View before) {
 void lose_hosts(World& world) {
     world.disturbances.begin({.subject = "penumbra", .end = [] {}, .stalls_proxy = true});
     for (auto& proxy : world.deployment.proxies()) proxy.host.lose_disk();
+    world.has_lost_disk = true;
     world.deployment.etcd().restore({});
     world.etcd_snapshot.reset();
     world.explain_differences();
