@@ -63,7 +63,8 @@ void StateWatch::see_proof(const Migration& migration) {
 
 void StateWatch::see_losses(const Migration& migration) {
     const auto& sync = migration.sync;
-    sync::LossGuard::Limits limits{.is_partial = sync.is_partial};
+    sync::LossGuard::Limits limits{.is_partial = sync.is_partial,
+                                   .in_flight = sync.doubts.rows({Doubt::Cause::in_flight})};
     if (sync.is_primary_suspect()) limits.of_rows = std::bind_front(limit_of, sync.doubts);
     surroundings_.evidence.losses->set_limits(migration.id, std::move(limits));
 }

@@ -41,19 +41,28 @@ void LossGuard::end_check(routing::Side side, std::uint64_t begun, const std::ma
 Treatment LossGuard::limit_of(routing::ScopeId scope, const Extent::TableName& table, cql::Token token) const {
     const std::lock_guard lock(mutex_);
     const auto found = limits_.find(scope);
-    return found == limits_.end() ? Treatment::overwrite : found->second.of_rows(table, token);
+    if (found == limits_.end() || !found->second.of_rows) return Treatment::overwrite;
+    return found->second.of_rows(table, token);
 }
 
 bool LossGuard::holds_back(routing::ScopeId scope, const Extent::TableName& table, cql::Token token) const {
     const std::lock_guard lock(mutex_);
     const auto found = limits_.find(scope);
-    return found != limits_.end() && !found->second.is_partial &&
+    return found != limits_.end() && !found->second.is_partial && found->second.of_rows &&
            found->second.of_rows(table, token) < Treatment::overwrite;
+}
+
+bool LossGuard::was_interrupted(routing::ScopeId scope, const Extent::TableName& table, cql::Token token) const {
+    const std::lock_guard lock(mutex_);
+    const auto found = limits_.find(scope);
+    if (found == limits_.end()) return false;
+    const auto& tokens = found->second.in_flight.tokens_of(table);
+    return tokens.contains(token) && !(~tokens).empty();
 }
 
 void LossGuard::set_limits(routing::ScopeId scope, Limits limits) {
     const std::lock_guard lock(mutex_);
-    if (limits.of_rows) {
+    if (limits.of_rows || !limits.in_flight.empty()) {
         limits_[scope] = std::move(limits);
     } else if (limits_.erase(scope) == 0) {
         return;

@@ -40,10 +40,14 @@ class LossGuard {
     /// Whether a resync of this partition must not write.
     bool holds_back(routing::ScopeId scope, const Extent::TableName& table, cql::Token token) const;
 
+    /// Whether this partition is one of those that a dead process was writing. False if it is unknown which they are.
+    bool was_interrupted(routing::ScopeId scope, const Extent::TableName& table, cql::Token token) const;
+
     struct Limits {
         TreatmentOf of_rows = {};  ///< empty if the primary is not suspect
         /// No verify can compare such a shadow and no failover can use it, so its resyncs go on.
         bool is_partial = false;
+        Extent in_flight = {};  ///< an unacknowledged write of these rows may be on only one cluster
     };
     void set_limits(routing::ScopeId scope, Limits limits);
 

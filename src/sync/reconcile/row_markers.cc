@@ -235,6 +235,7 @@ std::int64_t RowMarkers::deletion_time(const TableShape& shape, const RowKey& ke
 Task<Result<RowMarkers::Ends>> RowMarkers::end(ShapePtr shape, std::vector<RowKey> keys, routing::Side on) {
     on_ = on;
     Ends ends;
+    leave_interrupted(*shape, keys, ends);
     bool is_saved = false;
     bool reaches_every_guess = true;
     // A row that survives a deletion may have been inserted again, so each timestamp needs new evidence.
@@ -265,6 +266,23 @@ Task<Result<RowMarkers::Ends>> RowMarkers::end(ShapePtr shape, std::vector<RowKe
     work_.report.markers_ended += ends.ended.size();
     work_.report.markers_left += ends.newer.size() + ends.waiting.size();
     co_return ends;
+}
+
+/// A DELETE that was in flight at a crash may have reached only the shadow. Ending the copied rows would apply a part
+/// of it to the primary. The verify after the crash restores the rows on the shadow instead.
+void RowMarkers::leave_interrupted(const TableShape& shape, std::vector<RowKey>& keys, Ends& ends) const {
+    const auto& evidence = work_.options.evidence;
+    const Extent::TableName name(shape.table().keyspace, shape.table().name);
+    const auto is_seen = [&](Observation::Kind kind) {
+        return evidence.observations->contains({kind, name.first, name.second});
+    };
+    const bool has_rows_that_end = is_seen(Observation::Kind::marker_ttl) || is_seen(Observation::Kind::cell_removal);
+    if (!is_on_primary() || has_rows_that_end || INJECT("sync.end_half_a_crashed_delete")) return;
+    std::vector<RowKey> interrupted;
+    move_keys(keys, interrupted, [&](std::size_t, const RowKey& key) {
+        return evidence.losses->was_interrupted(work_.pair.scope_id, name, key.token);
+    });
+    if (!interrupted.empty()) postpone_all(interrupted, ends, "a DELETE may have been in flight at a crash");
 }
 
 /// Afterwards, each write that one cluster has shown of the remaining keys is on the other too.

@@ -75,6 +75,7 @@ class RowMarkers {
     /// `keys` without those that the shadow has.
     Task<Result<std::vector<RowKey>>> missing(ShapePtr shape, std::vector<RowKey> keys);
     // The steps of end(). Each moves the keys that must not be deleted to `ends`.
+    void leave_interrupted(const TableShape& shape, std::vector<RowKey>& keys, Ends& ends) const;
     Task<Status> await_writes(ShapePtr shape, std::vector<RowKey>* keys, Ends* ends);
     Task<Status> confirm_absence(ShapePtr shape, std::vector<RowKey>* keys, Ends* ends);
     Task<Status> confirm_presence(ShapePtr shape, std::vector<RowKey>* keys, Ends* ends);
