@@ -221,6 +221,38 @@ TEST(Expiry, ALockThatThePrimaryHasLostIsNoExpiry) {
     });
 }
 
+// The source had not synced the locks, so their absence shows no expiry.
+TEST(Expiry, ACopiedLockThatThePrimaryHasLostIsNoExpiry) {
+    Scenario::play({}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        std::this_thread::sleep_for(Seconds(20));  // The source syncs its first rows, so it loses only the locks.
+        move_locks(scenario, 2, 0, Phase::shadow_sync);
+        show_ttl(scenario);
+        world.disturbances.mark();
+        world.explain_differences();
+        world.site(Side::source).kill_all();
+        world.site(Side::source).cluster().lose_last_writes(Seconds(10));
+        std::this_thread::sleep_for(Seconds(2));
+        world.site(Side::source).start();
+        std::this_thread::sleep_for(Seconds(25));  // The verify ends, and the search would remove the rows.
+        EXPECT_EQ(rows_on_target(scenario), 2U);
+        EXPECT_EQ(cli::text(scenario.get("/v1/migrations/acme"), "health/sync"), "unknown");
+    });
+}
+
+TEST(Expiry, AGateNamesLocksThatAreCopiedBackAfterATruncate) {
+    Scenario::play({}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        move_locks(scenario, 2, 0);
+        show_ttl(scenario);
+        world.explain_differences();
+        world.site(Side::source).execute("TRUNCATE shop.locks");
+        succeed(world, {"verify", "acme", "--repair"});
+        const auto refused = world.command({"complete", "acme"});
+        EXPECT_THAT(refused.output + refused.errors, testing::HasSubstr("shop.locks may have lost their TTL on both"));
+    });
+}
+
 // The source may not have synced the locks, so no read tells whether they have expired or are lost.
 TEST(Expiry, AGateNamesLocksThatARepairHasCopiedBack) {
     Scenario::play({}, [](Scenario& scenario) {

@@ -224,17 +224,23 @@ TEST(LostWrites, APendingResyncWaitsForTheCheckOfTheNodes) {
     });
 }
 
+/// Some capacities take effect only at a start.
+Standby standby_with(const Capacities& capacities, Scenario& scenario) {
+    auto& deployment = scenario.deployment();
+    EXPECT_TRUE(deployment.stop(deployment.proxies().front()));
+    set_capacities(capacities);
+    deployment.start_all();
+    std::this_thread::sleep_for(Seconds(3));
+    return Standby(scenario);
+}
+
 /// The source loses a write while more are pending than `capacities` allow. The verify then does not know their rows,
 /// so it takes every difference for theirs.
 void lose_write_behind_backlog(const Capacities& capacities, const std::function<void(Scenario&, Standby&)>& check,
                                const std::string& lost = update("feeds", "n = 4242", 1)) {
     Scenario::play({}, [&](Scenario& scenario) {
         auto& world = scenario.world();
-        ASSERT_TRUE(world.deployment.stop(world.deployment.proxies().front()));
-        set_capacities(capacities);
-        world.deployment.start_all();
-        std::this_thread::sleep_for(Seconds(3));
-        Standby standby(scenario);
+        Standby standby = standby_with(capacities, scenario);
         standby.write({lost});
         scenario.set_links(Side::target, network::cut);
         for (const int id : {2, 3, 4, 5, 2, 3, 4, 5, 1})
@@ -246,12 +252,10 @@ void lose_write_behind_backlog(const Capacities& capacities, const std::function
     });
 }
 
-void expect_lost_write_in_undo_log(const Capacities& capacities) {
-    lose_write_behind_backlog(capacities, [](Scenario& scenario, Standby& standby) {
-        standby.expect_on_both(standby.rows_on(Side::source));
-        succeed(scenario.world(), {"undo", "restore", "acme", "--all"});
-        EXPECT_THAT(standby.rows_on(Side::source), HasSubstr("4242"));
-    });
+void expect_in_undo_log(Scenario& scenario, Standby& standby) {
+    standby.expect_on_both(standby.rows_on(Side::source));
+    succeed(scenario.world(), {"undo", "restore", "acme", "--all"});
+    EXPECT_THAT(standby.rows_on(Side::source), HasSubstr("4242"));
 }
 
 TEST(LostWrites, NoResyncRemovesThemWhileTheUndoLogIsFull) {
@@ -262,7 +266,7 @@ TEST(LostWrites, NoResyncRemovesThemWhileTheUndoLogIsFull) {
 }
 
 TEST(LostWrites, TheResyncOfASpilledEntrySavesThem) {
-    expect_lost_write_in_undo_log({.pending_window = 2});
+    lose_write_behind_backlog({.pending_window = 2}, expect_in_undo_log);
 }
 
 TEST(LostWrites, ABacklogOfOtherRowsDoesNotHideThem) {
@@ -275,7 +279,7 @@ TEST(LostWrites, ABacklogOfOtherRowsDoesNotHideThem) {
 }
 
 TEST(LostWrites, TheResyncOfARangeSavesThem) {
-    expect_lost_write_in_undo_log({.pending_entries = 2});
+    lose_write_behind_backlog({.pending_entries = 2}, expect_in_undo_log);
 }
 
 /// The source restarts before it has answered `timed_out`. It has applied that write unless it loses its last ones.
@@ -314,6 +318,22 @@ TEST(LostWrites, ATimedOutWriteToTheirRowDoesNotHideThem) {
             standby.expect_on_both(rows);
         });
     }
+}
+
+// The follow-up names the row, and the spilled entries explain any difference. The row's first resync follows the
+// verify.
+TEST(LostWrites, TheResyncOfASpilledTimeoutSavesThem) {
+    Scenario::play({}, [](Scenario& scenario) {
+        Standby standby = standby_with({.pending_window = 2}, scenario);
+        standby.write({update("feeds", "n = 4242", 1)});
+        scenario.set_links(Side::target, network::cut);
+        for (const int id : {2, 3, 2, 3}) standby.write({update("feeds", "tags = tags + {43}", id, "IF EXISTS")});
+        restart_during_write(scenario, standby, update("feeds", "events = events + [7]", 1), Seconds(10));
+        scenario.set_links(Side::target, network::open);
+        standby.expect_on_both(standby.rows_on(Side::source));
+        // The value may be the failed write's, so `undo restore --all` would keep it in the log.
+        EXPECT_THAT(scenario.world().command({"undo", "list", "acme", "-o", "json"}).output, HasSubstr("4242"));
+    });
 }
 
 TEST(LostWrites, TheFollowUpOfAnAcknowledgedWriteDoesNotHideItsLoss) {

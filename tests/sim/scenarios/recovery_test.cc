@@ -120,7 +120,7 @@ TEST(Recovery, AVerifyConfirmsNoPhaseWithoutARenamedTable) {
         restore_on_new_disk(world);
         world.explain_differences();
         const auto verify = world.command({"verify", "acme"});
-        EXPECT_THAT(verify.output + verify.errors, HasSubstr("Rename the column back"));
+        EXPECT_THAT(verify.output + verify.errors, HasSubstr("rename it back"));
         EXPECT_TRUE(scenario.migration("acme").is_unconfirmed());
 
         rename("customer TO tenant_id");
