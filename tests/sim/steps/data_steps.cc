@@ -75,8 +75,7 @@ void bypass(World& world, Dice& dice) {
     const bool differs = world.rows_on(routing::Side::source, partition).contains(row) !=
                          world.rows_on(routing::Side::target, partition).contains(row);
     const auto* const owner = world.owner_of(partition);
-    if (differs && owner && owner->is_primary_suspect && side == owner->primary())
-        world.strays_on_suspects[&partition] = row;
+    if (differs && owner && owner->is_primary_suspect) world.strays_on_suspects[&partition] = row;
     if (is_seen || !differs) return;
     if (!verified.succeeded()) return world.excuse(partition, "stray_row_unverified");
     world.history.violate({"missed_difference", fmt::format("a verify is clean, but only one cluster has row {}", row),

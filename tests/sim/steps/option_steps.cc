@@ -90,8 +90,9 @@ void purge_tombstones(World& world, Dice& dice, AppTable& table) {
     administer(world, Place::proxy, fmt::format("ALTER TABLE {} WITH gc_grace_seconds = 30", table.full_name()));
     std::this_thread::sleep_for(Seconds(31));
     const auto side = dice.pick(routing::kSides);
-    world.history.note(fmt::format("the {} is repaired and compacted", to_string(side)));
+    world.history.note(fmt::format("the {} is repaired, cleaned up and compacted", to_string(side)));
     world.site(side).cluster().repair();
+    world.site(side).cluster().cleanup();  // A former owner that gets its range back would bring back deleted rows.
     world.site(side).cluster().purge();
     world.has_lost_tombstones = true;
     administer(world, Place::proxy, fmt::format("ALTER TABLE {} WITH gc_grace_seconds = 864000", table.full_name()));

@@ -149,7 +149,7 @@ void fail_over(World& world, Words words) {
     // Requests to a distant cluster may not end within the 300 ms that a drill gives them.
     if (world.features.has(Feature::views) || world.round_trip > Nanos(0)) world.disturbances.mark();
     const auto result = world.command(words);
-    // No read tells such a row from one whose deletion the primary has lost.
+    // No read tells such a row from one whose write or deletion the primary has lost.
     for (const auto& [partition, row] : std::exchange(world.strays_on_suspects, {})) {
         const auto is_on = [&](routing::Side side) { return world.rows_on(side, *partition).contains(row); };
         if (!std::ranges::all_of(routing::kSides, is_on)) world.excuse_gap(*partition, "stray_row_unverified");

@@ -134,7 +134,7 @@ class World {
     std::optional<EtcdStore> etcd_snapshot;
     std::array<Snapshot, 2> older_files;  ///< by Side; taken since the last change of the schema
     std::vector<StrayRow> strays;
-    std::map<Partition*, int> strays_on_suspects;      ///< another writer's row on a primary that may have lost writes
+    std::map<Partition*, int> strays_on_suspects;      ///< another writer's row while the primary may have lost writes
     std::map<const Partition*, OnlyCopy> only_copies;  ///< see excuse_gap()
     std::set<const Partition*> may_differ;             ///< since a fault, until both clusters are right again
     std::set<const Partition*> ever_differed;          ///< so a repair or a new copy may have other timestamps
