@@ -284,6 +284,11 @@ bool Proxy::defers_counters(routing::ScopeId scope) const {
     return deferring_.contains(scope);
 }
 
+bool Proxy::is_held(routing::ScopeId scope) const {
+    const std::lock_guard lock(mutex_);
+    return holds_.contains(scope);
+}
+
 Task<Status> Proxy::settle_all(std::vector<routing::ScopeId> scopes, Deadline by) {
     return await_shards([scopes, by](ProxyShard* proxy) { return proxy->drains().settle_all(scopes, by); });
 }

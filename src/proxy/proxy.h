@@ -54,6 +54,7 @@ class Proxy final : public DataPlane {
     Task<void> watch(routing::ScopeId scope, sync::WatchedRowsPtr rows) override;
     Task<void> set_catch_up(routing::ScopeId scope, CatchUpMode mode) override;
     bool defers_counters(routing::ScopeId scope) const override;
+    bool is_held(routing::ScopeId scope) const override;
     Task<void> release(routing::ScopeId scope) override;
     Task<Status> hold(routing::ScopeId scope, sync::PlacePtr place, Deadline by) override;
     Task<void> release(routing::ScopeId scope, sync::PlacePtr place) override;

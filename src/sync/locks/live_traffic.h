@@ -28,6 +28,8 @@ class LiveTraffic {
 
     /// Whether a switch keeps the scope's counter updates from the shadow, and waits for their resyncs.
     virtual bool defers_counters(routing::ScopeId /*scope*/) const { return false; }
+    /// Whether a change of phase holds the requests of the whole scope.
+    virtual bool is_held(routing::ScopeId /*scope*/) const { return false; }
 };
 
 /// For runs without a proxy: nobody writes, so there is nothing to wait for.

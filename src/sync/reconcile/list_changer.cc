@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/inject.h"
 #include "cql/types/elements.h"
 #include "cql/types/value.h"
 #include "sync/io/write_batch.h"
@@ -89,8 +90,11 @@ std::vector<ListChanger::Times> ListChanger::times_of(const std::vector<BytesVie
             times.push_back({guess.value_or(work_.pair.unknown_timestamp), 0});
             // The element may be much older. After a switch, it would survive the overwrite of a slow client.
             if (guess) {
-                work_.options.evidence.floors->add_stray(routing::other(work_.pair.primary), key_.token,
-                                                         *guess - kHeldBeforeGuess, work_.wall_micros());
+                const auto& pair = work_.pair;
+                const bool is_held = pair.traffic.is_held(pair.scope_id) || INJECT("sync.stray_below_guess");
+                work_.options.evidence.floors->add_stray(routing::other(pair.primary), key_.token,
+                                                         *guess - (is_held ? kHeldBeforeGuess : 0),
+                                                         work_.wall_micros());
             }
         }
         if (first + i < primary_->expiries.size()) times.back().expires = primary_->expiries[first + i];
