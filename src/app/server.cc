@@ -374,7 +374,10 @@ Task<Status> Server::start_workers() {
     source_view_ = std::make_unique<LiveClusterView>(*source_, routing::Side::source, *known_clusters_);
     target_view_ = std::make_unique<LiveClusterView>(*target_, routing::Side::target, *known_clusters_);
     const auto was_emptied = [this](const sync::OwedResync& rows, std::int64_t since) {
-        return context_->owed_schema->was_emptied_since(rows.keyspace, rows.table, since);
+        const auto& changes = *context_->owed_schema;
+        if (INJECT("app.explain_loss_by_dropped_column"))
+            return changes.was_emptied_since(rows.keyspace, rows.table, since);
+        return changes.was_cleared_since(rows.keyspace, rows.table, since);
     };
     owed_ = std::make_unique<control::JournalOwed>(*journal_, *range_orders_, *follow_ups_, was_emptied);
     prepared_ = std::make_unique<proxy::PreparedRegistry>(65536);

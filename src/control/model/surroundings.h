@@ -195,7 +195,7 @@ class OwedWrites {
 
 class JournalOwed final : public OwedWrites {
   public:
-    /// Whether a TRUNCATE or DROP may have emptied the table of these rows since then. Any thread.
+    /// Whether the primary has accepted a TRUNCATE or DROP of the table of these rows since then. Any thread.
     using WasEmptied = std::function<bool(const sync::OwedResync&, std::int64_t since)>;
 
     JournalOwed(journal::Journal& journal, sync::RangeOrders& ranges, sync::FollowUps& follow_ups,
