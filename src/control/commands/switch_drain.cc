@@ -52,9 +52,14 @@ SwitchDrain::SwitchDrain(const CoordinatorOptions& options, const Surroundings& 
       move_(move),
       force_(force),
       began_(Shard::here().clock().wall_micros()),
+      rejected_before_(rejected()),
       patience_(Deadline::in(Shard::here().clock(),
                              force ? std::min(options.hold_timeout, options.drain_patience) : options.drain_patience)),
       attempt_(force ? kLastAttempt : 1) {}
+
+std::uint64_t SwitchDrain::rejected() const {
+    return move_.must_drain() ? surroundings_.owed.of(*move_.creditor(), scope_).set_aside : 0;
+}
 
 bool SwitchDrain::has_pending_from(WallMicros time) const {
     const auto pending = surroundings_.owed.of(*move_.creditor(), scope_);
@@ -205,6 +210,8 @@ Nanos SwitchDrain::budget() const {
 }
 
 bool SwitchDrain::next_attempt() {
+    // A rejected write closes a gate, and the later attempts would give clients errors for nothing.
+    if (rejected() > rejected_before_ && !INJECT("control.switch_insists_after_rejection")) return false;
     return std::exchange(has_timed_out_, false) && !is_stuck_ && !stop_.requested() && attempt_++ < kLastAttempt;
 }
 

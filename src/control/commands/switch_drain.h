@@ -42,6 +42,7 @@ class SwitchDrain {
     Task<void> refuse_counters();
     /// Returns the number of resyncs that it has appended.
     Task<Result<std::size_t>> resync_late_rows();
+    std::uint64_t rejected() const;
     Nanos budget() const;
     Task<Status> hand_over(Deadline by);
     Task<void> restart_late_reads();
@@ -54,6 +55,7 @@ class SwitchDrain {
     const Move move_;
     const bool force_;
     const WallMicros began_;
+    const std::uint64_t rejected_before_;
     Deadline patience_;
     int attempt_;
     std::set<sync::Rows> resynced_;  ///< late rows; only a request that touches `watched_` can have read more of them
