@@ -70,7 +70,7 @@ class Partition {
     std::vector<ResultSet> possible_results(const std::string& query, Nanos since) const;
     /// The rows in which a TTL may have ended since that time. They are not compared.
     std::set<int> expiring_rows(Nanos since) const;
-    /// Penumbra has not run since that time, and starts now. A key-only row that was due meanwhile may end a moment
+    /// Penumbra could not delete rows from that time until now. A key-only row that was due meanwhile may end a moment
     /// later.
     void postpone_expiries(Nanos down_since);
     /// Whether it has had a write with a TTL, and `text` names its table.

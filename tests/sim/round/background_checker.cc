@@ -156,8 +156,9 @@ void BackgroundChecker::check_scans() {
     };
     const bool has_fault =
         std::ranges::any_of(routing::kSides, had_fault) || world_.connections_dropped_at >= checked_at_;
-    // A rebooted proxy knows only the tables, so it dates their last writes to its own start.
-    const bool was_away = world_.has_rebooted_proxy && world_.disturbances.was_proxy_stalled_since(checked_at_);
+    // A proxy dates the last writes of its predecessor to its own start.
+    const bool was_away = world_.proxy_restarted_at >= checked_at_ ||
+                          (world_.has_rebooted_proxy && world_.disturbances.was_proxy_stalled_since(checked_at_));
     const bool is_unsynced = std::exchange(checked_at_, elapsed()) < cold_is_synced_at_;
     if (is_unsynced && (has_fault || was_away)) cold_is_synced_at_ = elapsed() + kRecent;
     if (scans_always || is_unsynced || elapsed() < world_.scans_allowed_at + kFollowUp ||

@@ -1,6 +1,7 @@
 // Faults of a cluster, of its replicas, and of the links to it.
 
 #include <algorithm>
+#include <functional>
 #include <thread>
 
 #include <fmt/format.h>
@@ -189,9 +190,10 @@ void forget_links(World& world, Dice& dice, Side side) {
     world.disturbances.begin({name_of(side), 0, [] { std::this_thread::sleep_for(kNoticed); }});
 }
 
-void begin_trouble(World& world, Dice& dice, Side side, const std::string& what) {
+void begin_trouble(World& world, Dice& dice, Side side, const std::string& what, std::function<void()> then = {}) {
     world.history.note(fmt::format("the {}: {}", to_string(side), what));
-    const auto end = [&world, side] {
+    const auto end = [&world, side, then = std::move(then)] {
+        if (then) then();
         world.site(side).cluster().heal();
         world.site(side).start();
         world.history.note(fmt::format("the {} is healthy", to_string(side)));
@@ -211,7 +213,12 @@ void fail_writes(World& world, Dice& dice, Side side) {
 
 void fill_disks(World& world, Dice& dice, Side side) {
     world.site(side).cluster().refuse_writes(std::chrono::hours(1));
-    begin_trouble(world, dice, side, "a guardrail refuses all writes");
+    // The guardrail also refuses the deletion that ends a copied lock.
+    begin_trouble(world, dice, side, "a guardrail refuses all writes", [&world, side, since = elapsed()] {
+        for (auto* partition : world.application.tables.partitions()) {
+            if (world.authority_of(*partition) == side) partition->postpone_expiries(since);
+        }
+    });
 }
 
 void disturb_replica(World& world, Dice& dice, Side side) {

@@ -30,6 +30,7 @@ void begin_absence(World& world, Dice& dice, Proxy& proxy, const char* what, boo
     world.history.note(fmt::format("{} {}", proxy.host.name(), what));
     const auto restart = [&world, &proxy, down_since = elapsed()] {
         world.history.note(proxy.host.name() + " starts");
+        world.proxy_restarted_at = elapsed();
         if (!world.deployment.is_fleet()) {
             for (auto* partition : world.application.tables.partitions()) partition->postpone_expiries(down_since);
         }

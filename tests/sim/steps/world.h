@@ -131,6 +131,7 @@ class World {
     bool has_default_ttls = false;     ///< a table has or had one
     bool has_drifted_node = false;
     bool has_rebooted_proxy = false;
+    std::optional<Nanos> proxy_restarted_at;
     std::optional<EtcdStore> etcd_snapshot;
     std::array<Snapshot, 2> older_files;  ///< by Side; taken since the last change of the schema
     std::vector<StrayRow> strays;
