@@ -12,18 +12,6 @@
 
 namespace penumbra::schema {
 
-namespace {
-
-/// In microseconds. Cassandra stores milliseconds, and ScyllaDB microseconds.
-std::optional<std::int64_t> dropped_at(const cql::Table& table, const std::string& column) {
-    constexpr std::int64_t kMostMillis = 100'000'000'000'000;
-    const auto found = table.dropped.find(column);
-    if (found == table.dropped.end()) return std::nullopt;
-    return found->second > kMostMillis ? found->second : (found->second + 1) * 1000;
-}
-
-}  // namespace
-
 ColumnDrop plan_column_drop(const OwedSchemaChange& change, const cql::Schema& primary, const cql::Schema& there,
                             const std::set<std::string>& added_later) {
     const auto statement = cql::parse(change.statement);
@@ -38,7 +26,7 @@ ColumnDrop plan_column_drop(const OwedSchemaChange& change, const cql::Schema& p
         if (column == nullptr) continue;
         if (const auto* again = wanted ? wanted->column(name) : nullptr; again != nullptr && *again == *column) {
             // The primary's record shows whether it applied a DROP that it did not confirm.
-            const auto dropped = dropped_at(*wanted, name).value_or(0);
+            const auto dropped = wanted->dropped_at(name).value_or(0);
             const bool is_applied = change.state != OwedSchemaChange::State::asked || dropped >= change.at;
             if (!is_applied || !added_later.contains(name)) continue;
             at = std::max({at.value_or(0), change.at, dropped});

@@ -81,6 +81,13 @@ std::string Table::own_cql_name() const {
 }
 
 /// tombstone_gc.cc of ScyllaDB. A repair may end at any time, and a single replica does not wait for one.
+std::optional<std::int64_t> Table::dropped_at(const std::string& column_name) const {
+    constexpr std::int64_t kMostMillis = 100'000'000'000'000;
+    const auto found = dropped.find(column_name);
+    if (found == dropped.end()) return std::nullopt;
+    return found->second > kMostMillis ? found->second : (found->second + 1) * 1000;
+}
+
 std::chrono::seconds Table::tombstone_life() const {
     constexpr std::int64_t kForever = INT32_MAX;
     if (INJECT("cql.ignore_tombstone_gc")) return std::chrono::seconds(gc_grace_seconds);

@@ -72,8 +72,8 @@ struct Table {
     Uuid id;  ///< of this very table: one that is made again under its name has another
     /// When columns of these names were dropped, as the server counts: older values of theirs are gone for good.
     std::map<std::string, std::int64_t> dropped;
-    std::string tombstone_gc;  ///< ScyllaDB: the mode; empty where the server does not say
-    bool has_cdc_log = false;  ///< ScyllaDB: the option `cdc` is on
+    std::string tombstone_gc;               ///< ScyllaDB: the mode; empty where the server does not say
+    bool has_cdc_log = false;               ///< ScyllaDB: the option `cdc` is on
     std::int64_t propagation_delay = 3600;  ///< seconds; of `tombstone_gc`
     bool has_one_replica = false;
     std::int64_t max_reads_per_second = 0;  ///< ScyllaDB: of each partition; 0 is no limit
@@ -89,6 +89,8 @@ struct Table {
     bool all_columns = false;
 
     const ColumnDef* column(std::string_view column_name) const;
+    /// The entry of `dropped` in microseconds. Cassandra stores milliseconds, and ScyllaDB microseconds.
+    std::optional<std::int64_t> dropped_at(const std::string& column_name) const;
     std::vector<const ColumnDef*> of_kind(ColumnKind kind) const;
     std::vector<const ColumnDef*> partition_key() const { return of_kind(ColumnKind::partition_key); }
     std::vector<const ColumnDef*> clustering() const { return of_kind(ColumnKind::clustering); }

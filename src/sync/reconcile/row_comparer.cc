@@ -18,6 +18,15 @@ std::string whole_text(const TableShape& shape, const WholeImage* whole) {
     return whole == nullptr ? "" : value_text(*shape.column(whole->column).type, whole->value);
 }
 
+/// The columns that the primary has dropped since that timestamp. A value that it lacks there is no lost write.
+ColumnSet dropped_since(const cql::Table& table, std::optional<std::int64_t> written) {
+    ColumnSet columns = 0;
+    for (const auto& entry : table.dropped) {
+        if (written <= table.dropped_at(entry.first)) columns |= column_bit(entry.first);
+    }
+    return INJECT("sync.take_dropped_column_for_loss") ? 0 : columns;
+}
+
 }  // namespace
 
 const RowImage& image_or_nothing(const std::optional<RowImage>& image) {
@@ -138,9 +147,13 @@ std::vector<CellDifference> RowComparer::compare(const TableShape& shape, const 
     // A verify ignores a cell that is about to expire. A resync must not: the cell may be a lock that was just taken or
     // released. It ignores only cells that have expired.
     const bool is_verify = fix != Fix::repair || work.options.newer_since;
+    auto switched_at = work.options.switched_at;
+    // A repair before the switch may have had to write above the tombstone of a clock that is ahead.
+    if (switched_at && !INJECT("sync.forget_lead_at_switch"))
+        *switched_at += work.options.evidence.floors->lead(work.wall_micros());
     return compare_rows(shape, primary, shadow,
-                        {is_verify ? now : now - tolerance.count(), tolerance.count(), work.latest_clock(),
-                         work.options.switched_at, &work.report.ignored_until});
+                        {is_verify ? now : now - tolerance.count(), tolerance.count(), work.latest_clock(), switched_at,
+                         &work.report.ignored_until});
 }
 
 std::vector<CellDifference> RowComparer::differences_of(const TableShape& shape, const Suspect& suspect) const {
@@ -217,9 +230,12 @@ bool RowComparer::is_left_to_replay(const TableShape& shape, const Suspect& susp
                                                                   : std::nullopt;
             // A counter also has the updates from before its timestamp.
             if (!shape.table().is_counter) written_at = std::max(written_at, written.value_or(0));
+            const auto dropped =
+                dropped_since(shape.table(), written ? written : image_or_nothing(suspect.shadow).newest());
             for (const auto column :
-                 columns_of(shape, one, image_or_nothing(suspect.primary ? suspect.primary : suspect.shadow)))
-                drifts[column] = std::max(drifts[column], drift_of(shape, one));
+                 columns_of(shape, one, image_or_nothing(suspect.primary ? suspect.primary : suspect.shadow))) {
+                if ((column & ~dropped) != 0) drifts[column] = std::max(drifts[column], drift_of(shape, one));
+            }
         }
         return std::ranges::all_of(
             drifts, [&](const auto& one) { return one.second <= options.pending_drift(row, one.first, written_at); });
