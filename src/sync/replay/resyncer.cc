@@ -188,7 +188,10 @@ void Resyncer::choose_undo(const Target& target, WorkOptions& work) {
     if (!rows.partition_key.empty() && !follows_failover && !may_remove_only_copy) work.evidence.undo = nullptr;
     // Any other resync must not depend on the disk: it often stands for writes that a full disk could not take.
     work.requires_undo = may_remove_only_copy && !INJECT("sync.resync_past_full_undo");
-    work.saves_additions = is_unexplained;
+    // No write is known that accounts for a row which a range brings back.
+    const bool may_undo_deletion =
+        rows.partition_key.empty() && may_remove_only_copy && !INJECT("sync.add_range_without_undo");
+    work.saves_additions = is_unexplained || may_undo_deletion;
 
     const bool may_have_failed = any_has(tag::kCompares, tag::kReversed) || has_unacknowledged(item, rows);
     // A TRUNCATE also removes values with a later timestamp, and reaches a shadow that missed it as this resync.

@@ -117,9 +117,9 @@ void restart_damaged(World& world, Side side, Nanos stopped_at) {
                                       partition->was_deleted_since(stopped_at - Seconds(1));
             // The same holds for a token range, which stands for any write while the journal is full, and for an entry
             // that does not fit into memory.
-            if (is_explained || owner->pending >= capacities().pending_entries ||
-                owner->pending > capacities().pending_window)
-                continue;
+            const bool may_be_range = owner->pending >= capacities().pending_entries ||
+                                      (world.features.has(Feature::small_quota) && owner->pending > 0);
+            if (is_explained || may_be_range || owner->pending > capacities().pending_window) continue;
             const bool is_in_doubt = (owner->sync == "unknown" && !owner->is_primary_suspect) ||
                                      world.site(other(side)).was_killed(stopped_at, elapsed());
             if (!is_in_doubt || has_its_deletions(world, other(side), *partition))
