@@ -243,8 +243,8 @@ class Coordinator {
     TenantDiscovery discovery_{options_, surroundings_, book_, routes_};
     TenantFinder tenant_finder_{options_, surroundings_};
     JobCommands job_commands_{options_, book_, jobs_, replay_scopes_, queue_, audit_, adjuster_, lifecycle_};
-    FencedChange fence_{options_, surroundings_, book_,     jobs_,         replay_scopes_,
-                        routes_,  failover_,     cleanups_, stop_watching_};
+    FencedChange fence_{options_, surroundings_, book_,     jobs_,  replay_scopes_,
+                        routes_,  failover_,     cleanups_, facts_, stop_watching_};
     PhaseChanger changer_{options_, surroundings_, book_, queue_, audit_, adjuster_, facts_, job_commands_, fence_};
 };
 

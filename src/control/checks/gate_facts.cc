@@ -208,6 +208,13 @@ std::vector<GateResult> GateFacts::evidence_gates(const Migration& migration, co
             future_cells_gate(tables, conditional, migration, next_primary, seen, guesses.now)};
 }
 
+GateResult GateFacts::ttls_on(const Migration& migration, Side next_primary) const {
+    const auto schema = surroundings_.source.schema() ? surroundings_.source.schema() : surroundings_.target.schema();
+    const auto tables = schema ? sync::tables_in_scope(*schema, migration.scope, options_.tenant_column) : Tables();
+    const Guesses guesses{migration, next_primary, surroundings_.evidence, Shard::here().clock().wall_micros()};
+    return ttls_gate(tables, guesses, surroundings_.readiness ? surroundings_.readiness->window() : Nanos::max());
+}
+
 GateResult GateFacts::lifetimes_on(const Migration& migration, Side survivor) const {
     const auto schema = surroundings_.cluster(survivor).schema();
     const auto tables = schema ? sync::tables_in_scope(*schema, migration.scope, options_.tenant_column) : Tables();

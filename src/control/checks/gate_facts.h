@@ -46,6 +46,8 @@ class GateFacts {
     /// ttls_known, lifetimes_over, and the part of clocks_agree that is about cells. They ask no cluster.
     std::vector<GateResult> evidence_gates(const Migration& migration, const Tables& tables, routing::Side next_primary,
                                            const sync::Observations::Seen& seen) const;
+    /// ttls_known alone.
+    GateResult ttls_on(const Migration& migration, routing::Side next_primary) const;
     /// lifetimes_over, if only that cluster were left. It requires only its schema.
     GateResult lifetimes_on(const Migration& migration, routing::Side survivor) const;
     Task<std::vector<GateResult>> decide_readiness(routing::Side next_primary, Tables tables, bool both_answer);

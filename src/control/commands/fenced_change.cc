@@ -28,19 +28,24 @@ Status check_proof(const Migration& migration) {
                             migration.name, sync.doubts.empty() ? "it is not copied" : sync.doubts.begin()->why));
 }
 
-/// A resync during that wait can also date a row after a slow client's clock. The gate `journal_drained` then counts as
-/// closed, so that `run` waits for it.
-Status check_slow_clocks(const Migration& migration, Move move, const sync::Evidence& evidence, ChangeReport& report) {
-    Facts facts;
-    facts.slow_clock_delay = evidence.floors->switch_delay(
-        routing::primary_of(move.to), migration.shadow_since.value_or(0), Shard::here().clock().wall_micros());
-    const auto gate = check(MoveGate::journal_drained, move, facts);
-    if (gate.passed || INJECT("control.switch_past_new_stray")) return ok();
+/// Refuses the change if this gate has closed since the report was made.
+Status require(const GateResult& gate, const Migration& migration, Move move, ChangeReport& report) {
+    if (gate.passed) return ok();
     for (auto& one : report.gates) {
         if (one.gate == gate.gate) one = gate;
     }
     return fail(Errc::conflict, fmt::format("{} stays in {}: {}: {}", migration.name, routing::to_string(move.from),
                                             to_string(gate.gate), gate.detail));
+}
+
+/// A resync during the wait for pending writes can date a row after a slow client's clock. The gate `journal_drained`
+/// then counts as closed, so that `run` waits for it.
+Status check_slow_clocks(const Migration& migration, Move move, const sync::Evidence& evidence, ChangeReport& report) {
+    Facts facts;
+    facts.slow_clock_delay = evidence.floors->switch_delay(
+        routing::primary_of(move.to), migration.shadow_since.value_or(0), Shard::here().clock().wall_micros());
+    if (INJECT("control.switch_past_new_stray")) return ok();
+    return require(check(MoveGate::journal_drained, move, facts), migration, move, report);
 }
 
 /// The partitions of unshadowed writes are not recorded, so their tables stand for them. A copy cannot record them
@@ -190,7 +195,11 @@ Task<Status> FencedChange::carry_out(ScopeId scope, Move move, bool force, Switc
     }
     auto held = co_await hold_and_drain(scope, move, force, drain);
     if (held && move.changes_primary() && !force) {
-        held = check_slow_clocks(*book_.find(scope), move, surroundings_.evidence, *report);
+        const auto& migration = *book_.find(scope);
+        held = check_slow_clocks(migration, move, surroundings_.evidence, *report);
+        // A resync of the drain may have had to guess the TTL of an element.
+        if (held && !INJECT("control.switch_past_new_guess"))
+            held = require(facts_.ttls_on(migration, routing::primary_of(move.to)), migration, move, *report);
         if (!held) co_await surroundings_.data_plane.release(scope);
     }
     if (!held && surroundings_.others) surroundings_.others->withdraw(scope);

@@ -1,5 +1,6 @@
 #pragma once
 
+#include "control/checks/gate_facts.h"
 #include "control/commands/change_order.h"
 #include "control/commands/switch_drain.h"
 #include "control/failover/failover.h"
@@ -18,7 +19,7 @@ class FencedChange {
   public:
     FencedChange(const CoordinatorOptions& options, const Surroundings& surroundings, Book& book, Jobs& jobs,
                  const ReplayScopes& replay_scopes, RoutePublisher& routes, Failover& failover,
-                 const CleanupLog& cleanups, StopSignal& stop)
+                 const CleanupLog& cleanups, const GateFacts& facts, StopSignal& stop)
         : options_(options),
           surroundings_(surroundings),
           book_(book),
@@ -27,6 +28,7 @@ class FencedChange {
           routes_(routes),
           failover_(failover),
           cleanups_(cleanups),
+          facts_(facts),
           stop_(stop) {}
 
     /// An ordinary change if that is possible. Otherwise a forced change of the primary is a failover.
@@ -60,6 +62,7 @@ class FencedChange {
     RoutePublisher& routes_;
     Failover& failover_;
     const CleanupLog& cleanups_;
+    const GateFacts& facts_;
     StopSignal& stop_;             ///< of the process
     WallMicros cancelled_at_ = 0;  ///< of any migration
     SteadyTime step_began_;
