@@ -286,6 +286,12 @@ Task<Status> SwitchDrain::await_replay(Deadline by) {
         }
         if (is_drained()) co_return ok();
     }
+    if (rejected() > rejected_before_)
+        co_return fail(
+            Errc::timeout,
+            fmt::format(
+                "the {} rejected writes during the switch; nothing changed. `penumbra rejected list` shows them",
+                routing::to_string(*move_.creditor())));
     co_return fail(Errc::timeout,
                    fmt::format("the switch timed out with {1} writes still pending for the {0}; nothing changed. "
                                "`penumbra journal status` shows the replay",

@@ -487,7 +487,9 @@ TEST(Repair, ASwitchStopsIfTheProofEndsAfterItsGates) {
             EXPECT_FALSE(refused.succeeded());
             EXPECT_THAT(refused.errors + refused.output, ::testing::HasSubstr("became unknown during the switch"));
         });
-        std::this_thread::sleep_for(Millis(1500));
+        // The switch makes no second attempt after a rejection, so the drop must come within its first hold.
+        for (const auto end = elapsed() + Seconds(2); elapsed() < end && scenario.migration("acme").rejected < kRows;)
+            std::this_thread::sleep_for(Millis(5));
         world.explain_differences();
         succeed(world, {"rejected", "drop", "acme", "--all", "--confirm", "acme"});
         reverse.join();
