@@ -488,6 +488,10 @@ bool is_verified(const Migration& migration) {
            sync.full_verify->started_at >= migration.copy.finished_at;
 }
 
+WallMicros all_read_since(const Migration& migration) {
+    return is_verified(migration) ? migration.sync.full_verify->started_at : migration.shadow_since.value_or(0);
+}
+
 bool may_skip_proven_rows(const Migration& migration) {
     const auto& sync = migration.sync;
     return !sync.doubts.empty() && !sync.is_partial && sync.full_verify &&

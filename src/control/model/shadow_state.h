@@ -172,6 +172,9 @@ void derive_extents(Migration& migration);
 /// Whether the clusters were compared after the last copy, and nothing has happened since that could make them differ.
 bool is_verified(const Migration& migration);
 
+/// When the copy or verify began that has read every row. It has seen the result of any earlier TRUNCATE.
+WallMicros all_read_since(const Migration& migration);
+
 /// Whether a verify of the rows in doubt is enough for is_verified().
 bool may_skip_proven_rows(const Migration& migration);
 

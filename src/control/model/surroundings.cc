@@ -266,7 +266,8 @@ MakeMover sync_movers(std::vector<MoverShard> shards, sync::LiveTraffic& traffic
                         order.migration.scope,
                         order.tenant_column,
                         primary,
-                        unknown_timestamp(order.migration)};
+                        unknown_timestamp(order.migration),
+                        all_read_since(order.migration)};
         auto options = work;
         options.late_list_write =
             std::bind_front(&OwedWrites::late_list_write, &owed, routing::other(primary), order.migration.id);

@@ -1,9 +1,11 @@
 #include "control/store/book.h"
-#include "control/model/overlaps.h"
 
 #include <algorithm>
 
 #include <fmt/format.h>
+
+#include "control/model/overlaps.h"
+#include "control/model/shadow_state.h"
 
 namespace penumbra::control {
 
@@ -26,6 +28,7 @@ void follow_phase(const Migration& migration, sync::ReplayScope& scope) {
     if (scope.scope.except != migration.scope.except) scope.scope.except = migration.scope.except;
     scope.unknown_timestamp = unknown_timestamp(migration);
     scope.shadow_since = migration.shadow_since.value_or(0);
+    scope.all_read_since = std::max(scope.all_read_since, all_read_since(migration));
     scope.primary = routing::primary_of(migration.phase);
     scope.is_proven = migration.sync.proven_at.has_value();
     scope.switched_at = migration.sync.switched_at;
@@ -185,9 +188,9 @@ std::map<routing::ScopeId, Migration> Book::rivals_of(std::string_view name, con
 }
 
 void Book::change(Migration& migration, const Event& event, WallMicros at) {
-    const auto proof = [&phase = migration.phase, &sync = migration.sync] {
+    const auto proof = [&migration, &phase = migration.phase, &sync = migration.sync] {
         return std::tuple(phase, sync.proven_at, sync.is_unconfirmed, has_unexplained_values(sync), sync.writer_died_at,
-                          sync.doubts, sync.is_partial);
+                          sync.doubts, sync.is_partial, all_read_since(migration));
     };
     const auto before = proof();
     control::apply(migration, event, at);
@@ -297,8 +300,8 @@ Task<Status> Book::set_cluster(routing::Side side, ClusterRecord record) {
 void ReplayScopes::update(const std::map<routing::ScopeId, Migration>& migrations, routing::Phase default_phase,
                           std::optional<WallMicros> default_since, const routing::TenantColumns& tenant_column) {
     // The default scope is listed also while it is not shadowed: no cancel says that its entries are obsolete.
-    sync::ReplayScope rest{{}, tenant_column, default_since.value_or(0) - kUnknownTimestampMargin,
-                           routing::primary_of(default_phase)};
+    sync::ReplayScope rest{
+        {}, tenant_column, default_since.value_or(0) - kUnknownTimestampMargin, routing::primary_of(default_phase)};
     rest.is_shadowed = routing::is_shadowed(default_phase);
     if (rest.is_shadowed) {
         for (const auto& [id, migration] : migrations) rest.scope.except.push_back(migration.scope);

@@ -45,6 +45,8 @@ struct Pair {
     /// 5.0): just before the scope began to be shadowed, in microseconds. Every client write since then wins over it,
     /// and everything older is in what we read.
     std::int64_t unknown_timestamp = 0;
+    /// A copy or a verify has read every row since this time, so an earlier TRUNCATE explains no difference.
+    std::int64_t all_read_since = 0;
 };
 
 struct WorkOptions {

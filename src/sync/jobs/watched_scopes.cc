@@ -17,7 +17,8 @@ Pair WatchedClusters::pair_of(routing::ScopeId id, const ReplayScope& scope) con
             scope.scope,
             scope.tenant_column,
             scope.primary,
-            scope.unknown_timestamp};
+            scope.unknown_timestamp,
+            scope.all_read_since};
 }
 
 Result<ShapePtr> WatchedClusters::shape_of(const std::string& keyspace, const std::string& table,

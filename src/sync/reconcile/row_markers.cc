@@ -405,7 +405,10 @@ Task<Result<bool>> RowMarkers::other_remembers(ShapePtr shape) {
     const std::pair name(on_, shape->cql_name());
     if (const auto known = remembers_.find(name); known != remembers_.end()) co_return known->second;
     AWAIT_VALUE(const auto other, truncated_at(is_on_primary() ? &work_.to : &work_.from, shape));
-    bool remembers = !other || *other < work_.pair.unknown_timestamp / 1000;
+    const auto& pair = work_.pair;
+    const auto since =
+        std::max(pair.unknown_timestamp, INJECT("sync.mind_verified_truncate") ? 0 : pair.all_read_since);
+    bool remembers = !other || *other < since / 1000;
     if (!remembers) {
         AWAIT_VALUE(const auto own, truncated_at(is_on_primary() ? &work_.from : &work_.to, shape));
         remembers = own && *own > *other - kOneTruncate;

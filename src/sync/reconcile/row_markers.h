@@ -89,7 +89,7 @@ class RowMarkers {
     Task<Status> save_for_undo(ShapePtr shape, const std::vector<RowKey>* keys);
     bool is_on_primary() const { return on_ == work_.pair.primary; }
     bool may_be_guess(const TableShape& shape, const RowKey& key, routing::Side side) const;
-    /// False: the table was emptied on the other cluster alone, so that a missing row says nothing.
+    /// False: the table was emptied on the other cluster alone since it was last read, so a missing row says nothing.
     Task<Result<bool>> other_remembers(ShapePtr shape);
     Task<Result<std::optional<std::int64_t>>> truncated_at(Requester* side, const ShapePtr& shape);
 

@@ -30,6 +30,7 @@ struct ReplayScope {
     bool is_in_doubt = false;     ///< an event since the last verify may have left differences
     std::int64_t shadow_since = 0;
     std::vector<Extent> doubts = {Extent::all()};  ///< a difference in other rows is news
+    std::int64_t all_read_since = 0;               ///< see Pair
 };
 
 /// The result of a failover's promotion of one scope.

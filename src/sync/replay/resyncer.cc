@@ -66,7 +66,8 @@ Pair Resyncer::pair_of(const RunningStep& step) const {
             step.scope->scope,
             step.scope->tenant_column,
             routing::other(context_.side),
-            step.scope->unknown_timestamp};
+            step.scope->unknown_timestamp,
+            step.scope->all_read_since};
 }
 
 WorkOptions Resyncer::basic_options() const {

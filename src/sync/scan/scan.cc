@@ -320,8 +320,8 @@ Task<std::optional<Scan::Attempt>> Scan::attempt_by_lease(Running* running) {
 Task<Scan::Attempt> Scan::attempt_on_worker(Running* running, const Split* split, SplitProgress* progress) {
     auto& worker = *std::ranges::min_element(workers_, {}, &Worker::splits);
     const auto& own = work_.pair;
-    Pair pair{worker.helper.from, worker.helper.to,  own.traffic, own.range_lock,       own.scope_id,
-              own.scope,          own.tenant_column, own.primary, own.unknown_timestamp};
+    Pair pair{worker.helper.from, worker.helper.to,  own.traffic, own.range_lock,        own.scope_id,
+              own.scope,          own.tenant_column, own.primary, own.unknown_timestamp, own.all_read_since};
     auto options = work_.options;
     options.budgets.insert(options.budgets.begin(), running->budget);
     options.write_bytes = worker.write_bytes;

@@ -253,6 +253,21 @@ TEST(Expiry, AGateNamesLocksThatAreCopiedBackAfterATruncate) {
     });
 }
 
+TEST(Expiry, LocksThatARepairCopiesAfterATruncateEnd) {
+    Scenario::play({}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        move_locks(scenario, 0, 1, Phase::shadow_sync);
+        show_ttl(scenario);
+        world.explain_differences();
+        world.site(Side::source).execute("TRUNCATE shop.locks");
+        world.site(Side::source).execute("INSERT INTO shop.locks (tenant_id, name) VALUES ('acme', 7) USING TTL 40");
+        std::this_thread::sleep_for(Seconds(2));
+        succeed(world, {"verify", "acme", "--repair"});
+        ASSERT_EQ(rows_on_target(scenario), 1U);
+        await_rows(scenario, 0, kLockTtl + Seconds(10));
+    });
+}
+
 // The source may not have synced the locks, so no read tells whether they have expired or are lost.
 TEST(Expiry, AGateNamesLocksThatARepairHasCopiedBack) {
     Scenario::play({}, [](Scenario& scenario) {
