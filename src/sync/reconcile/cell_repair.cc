@@ -204,6 +204,7 @@ Task<Status> CellRepair::repair_gently(ShapePtr shape, Suspects suspects) {
         const auto& key = suspect.key;
         auto own_times = times(*shape, key);
         suspect.is_refused = false;
+        if (suspect.primary && work_.holds_back(resync_of(*shape, key))) suspect.written_cells = suspect.primary->cells;
         const auto add = [&](Write write) {
             write.is_checked = true;
             // A deletion, or an element at a guessed time.

@@ -18,13 +18,23 @@ std::string whole_text(const TableShape& shape, const WholeImage* whole) {
     return whole == nullptr ? "" : value_text(*shape.column(whole->column).type, whole->value);
 }
 
-/// The columns that the primary has dropped since that timestamp. A value that it lacks there is no lost write.
-ColumnSet dropped_since(const cql::Table& table, std::optional<std::int64_t> written) {
-    ColumnSet columns = 0;
-    for (const auto& entry : table.dropped) {
-        if (written <= table.dropped_at(entry.first)) columns |= column_bit(entry.first);
-    }
-    return INJECT("sync.take_dropped_column_for_loss") ? 0 : columns;
+/// Whether the primary has dropped the column since that timestamp. A value that it lacks there is no lost write.
+bool was_dropped_since(const cql::Table& table, const std::string& column, std::optional<std::int64_t> written) {
+    const auto dropped_at = table.dropped_at(column);
+    return dropped_at && written <= dropped_at && !INJECT("sync.take_dropped_column_for_loss");
+}
+
+/// Whether the shadow still lacks a cell that a repair has written with its own timestamp. A later deletion hides it.
+bool is_hidden(const Suspect& suspect, const CellDifference& difference) {
+    const auto was_written = [&](const CellImage& cell) {
+        const auto is_same = [&](const CellImage& one) {
+            return one.column == cell.column && one.written == cell.written;
+        };
+        return cell.written && std::ranges::any_of(suspect.written_cells, is_same);
+    };
+    if (INJECT("sync.leave_tombstone_to_replay")) return false;
+    if (difference.kind == DifferenceKind::missing) return std::ranges::any_of(suspect.primary->cells, was_written);
+    return difference.kind == DifferenceKind::absent && difference.primary && was_written(*difference.primary);
 }
 
 }  // namespace
@@ -223,6 +233,7 @@ bool RowComparer::is_left_to_replay(const TableShape& shape, const Suspect& susp
     // The resync would hide a loss, so its entries must be able to explain the differences.
     if (options.pending_drift && work.holds_back(row) && !INJECT("sync.leave_loss_to_replay")) {
         std::map<ColumnSet, Drift> drifts{{kAllColumns, Drift::form}};
+        const auto raise = [&](ColumnSet columns, Drift drift) { drifts[columns] = std::max(drifts[columns], drift); };
         std::int64_t written_at = 0;
         for (const auto& one : differences_of(shape, suspect)) {
             const auto written = one.shadow                       ? one.shadow->written
@@ -230,11 +241,14 @@ bool RowComparer::is_left_to_replay(const TableShape& shape, const Suspect& susp
                                                                   : std::nullopt;
             // A counter also has the updates from before its timestamp.
             if (!shape.table().is_counter) written_at = std::max(written_at, written.value_or(0));
-            const auto dropped =
-                dropped_since(shape.table(), written ? written : image_or_nothing(suspect.shadow).newest());
-            for (const auto column :
-                 columns_of(shape, one, image_or_nothing(suspect.primary ? suspect.primary : suspect.shadow))) {
-                if ((column & ~dropped) != 0) drifts[column] = std::max(drifts[column], drift_of(shape, one));
+            const auto drift = is_hidden(suspect, one) ? Drift::either_behind : drift_of(shape, one);
+            const auto columns =
+                columns_of(shape, one, image_or_nothing(suspect.primary ? suspect.primary : suspect.shadow));
+            if (columns.empty()) raise(kAllColumns, drift);
+            for (const auto& column : columns) {
+                if (!was_dropped_since(shape.table(), column,
+                                       written ? written : image_or_nothing(suspect.shadow).newest()))
+                    raise(column_bit(column), drift);
             }
         }
         return std::ranges::all_of(

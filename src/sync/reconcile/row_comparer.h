@@ -27,6 +27,8 @@ struct Suspect {
     std::map<std::size_t, std::int64_t> doubts = {};  ///< by list: ListChanger::doubt() when a hold was given up
     std::map<std::string, std::int64_t> saved = {};   ///< the statements that the undo log has, with their ids
     bool is_refused = false;                          ///< the shadow refused a write of the last gentle repair
+    /// The primary's cells at that repair. They are kept only while the primary may have lost writes.
+    std::vector<CellImage> written_cells = {};
 };
 using Suspects = std::shared_ptr<std::vector<Suspect>>;
 

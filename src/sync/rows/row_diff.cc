@@ -241,17 +241,16 @@ Drift drift_of(const TableShape& shape, const CellDifference& difference) {
     return drift;
 }
 
-std::set<ColumnSet> columns_of(const TableShape& shape, const CellDifference& difference, const RowImage& lone_row) {
-    std::set<ColumnSet> columns;
+std::set<std::string> columns_of(const TableShape& shape, const CellDifference& difference, const RowImage& lone_row) {
+    std::set<std::string> columns;
     const auto add = [&](const auto* value) {
-        if (value) columns.insert(column_bit(shape.column(value->column).name));
+        if (value) columns.insert(shape.column(value->column).name);
     };
     add(difference.primary ? difference.primary : difference.shadow);
     add(difference.primary_whole ? difference.primary_whole : difference.shadow_whole);
     if (!columns.empty()) return columns;
     for (const auto& cell : lone_row.cells) add(&cell);
     for (const auto& whole : lone_row.wholes) add(&whole);
-    if (columns.empty()) columns.insert(kAllColumns);
     return columns;
 }
 

@@ -33,7 +33,8 @@ struct DiffLimits {
     /// Microseconds. A repair cannot lower a time on the shadow, so an equal cell that is later there is no difference
     /// up to this time. Beyond it, the cell would win over the clients' next writes.
     std::optional<std::int64_t> later_until = std::nullopt;
-    /// Microseconds. The primary was the shadow until then, so the same holds for its cells up to this time.
+    /// Microseconds. The primary was the shadow until then, so the same holds for its cells up to this time. It
+    /// includes the lead of the fastest client's clock.
     std::optional<std::int64_t> switched_at = std::nullopt;
     /// Is raised to the expiry of each cell that only one cluster has, and that ends too soon to count. May be null.
     std::int64_t* ignored_until = nullptr;
@@ -52,7 +53,7 @@ std::vector<CellDifference> compare_rows(const TableShape& shape, const RowImage
 bool takes_from_shadow(const TableShape& shape, const CellDifference& difference);
 
 Drift drift_of(const TableShape& shape, const CellDifference& difference);
-/// The column of a difference, or those of `lone_row` if only one cluster has the row. A key alone is in any column.
-std::set<ColumnSet> columns_of(const TableShape& shape, const CellDifference& difference, const RowImage& lone_row);
+/// The column of a difference, or those of `lone_row` if only one cluster has the row. A key-only row has none.
+std::set<std::string> columns_of(const TableShape& shape, const CellDifference& difference, const RowImage& lone_row);
 
 }  // namespace penumbra::sync
