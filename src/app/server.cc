@@ -373,13 +373,13 @@ Task<Result<proxy::ProxyRingPtr>> Server::look_up_ring(Endpoint listen) {
 Task<Status> Server::start_workers() {
     source_view_ = std::make_unique<LiveClusterView>(*source_, routing::Side::source, *known_clusters_);
     target_view_ = std::make_unique<LiveClusterView>(*target_, routing::Side::target, *known_clusters_);
-    const auto was_emptied = [this](const sync::OwedResync& rows, std::int64_t since) {
+    const auto was_cleared = [this](const sync::OwedResync& rows, std::int64_t since) {
         const auto& changes = *context_->owed_schema;
         if (INJECT("app.explain_loss_by_dropped_column"))
             return changes.was_emptied_since(rows.keyspace, rows.table, since);
         return changes.was_cleared_since(rows.keyspace, rows.table, since);
     };
-    owed_ = std::make_unique<control::JournalOwed>(*journal_, *range_orders_, *follow_ups_, was_emptied);
+    owed_ = std::make_unique<control::JournalOwed>(*journal_, *range_orders_, *follow_ups_, was_cleared);
     prepared_ = std::make_unique<proxy::PreparedRegistry>(65536);
     prepared_store_ = std::make_unique<proxy::PreparedStore>(directory_, *prepared_);
     context_ = std::make_unique<proxy::ProxyContext>();

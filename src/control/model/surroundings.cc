@@ -36,7 +36,7 @@ sync::Drift JournalOwed::drift_of(routing::Side side, routing::ScopeId scope, co
     // A TRUNCATE that the shadow has missed is pending as a resync of its table, and leaves higher counters there. It
     // explains no value that was written after it.
     if (INJECT("control.explain_loss_by_older_truncate")) written_at = 0;
-    const bool may_be_truncate = was_emptied_(row, written_at) && !INJECT("control.take_truncate_for_loss");
+    const bool may_be_truncate = was_cleared_(row, written_at) && !INJECT("control.take_truncate_for_loss");
     const auto of_table = may_be_truncate ? sync::Drift::counter_ahead : sync::Drift::either_behind;
     if (ranges_.unwritten(sync::write_stream(side), scope) > 0) return of_table;
     return follow_ups_.rows().drift_of(side, scope, row, columns, of_table);

@@ -196,11 +196,11 @@ class OwedWrites {
 class JournalOwed final : public OwedWrites {
   public:
     /// Whether the primary has accepted a TRUNCATE or DROP of the table of these rows since then. Any thread.
-    using WasEmptied = std::function<bool(const sync::OwedResync&, std::int64_t since)>;
+    using WasCleared = std::function<bool(const sync::OwedResync&, std::int64_t since)>;
 
     JournalOwed(journal::Journal& journal, sync::RangeOrders& ranges, sync::FollowUps& follow_ups,
-                WasEmptied was_emptied)
-        : journal_(journal), ranges_(ranges), follow_ups_(follow_ups), was_emptied_(std::move(was_emptied)) {}
+                WasCleared was_cleared)
+        : journal_(journal), ranges_(ranges), follow_ups_(follow_ups), was_cleared_(std::move(was_cleared)) {}
     journal::Owed of(routing::Side side, routing::ScopeId scope) const override;
     journal::Owed total() const override;
     std::uint64_t bytes() const override;
@@ -253,7 +253,7 @@ class JournalOwed final : public OwedWrites {
     journal::Journal& journal_;
     sync::RangeOrders& ranges_;
     sync::FollowUps& follow_ups_;
-    WasEmptied was_emptied_;
+    WasCleared was_cleared_;
 };
 
 /// How long a cluster may still apply a write of the migration that timed out while it was not shadowed. Nothing if
