@@ -142,6 +142,14 @@ void BackgroundChecker::note_takeover() {
     if (world_.worker_lost_at && checked_at_ < *world_.worker_lost_at + kLostLease) world_.allow_scans();
 }
 
+/// An element that has expired on only one cluster makes a restarted one look as if it had returned from older files.
+bool BackgroundChecker::has_guessed_ttl() const {
+    return std::ranges::any_of(world_.application.tables.partitions(), [this](const Partition* partition) {
+        const auto* const owner = world_.owner_of(*partition);
+        return owner && partition->has_ttl_named_in(owner->unknown_ttls);
+    });
+}
+
 /// No client writes the cold table. It may be read again after a command, after the loss of a whole disk, or after a
 /// fault of a cluster that began soon after its copy.
 void BackgroundChecker::check_scans() {
@@ -160,6 +168,7 @@ void BackgroundChecker::check_scans() {
     const bool was_away = world_.proxy_restarted_at >= checked_at_ ||
                           (world_.has_rebooted_proxy && world_.disturbances.was_proxy_stalled_since(checked_at_));
     const bool is_unsynced = std::exchange(checked_at_, elapsed()) < cold_is_synced_at_;
+    if (has_fault && has_guessed_ttl()) world_.allow_scans();
     if (is_unsynced && (has_fault || was_away)) cold_is_synced_at_ = elapsed() + kRecent;
     if (scans_always || is_unsynced || elapsed() < world_.scans_allowed_at + kFollowUp ||
         world_.scans_allowed_at != allowed_at_) {

@@ -25,6 +25,7 @@ class BackgroundChecker {
     void check_differences(std::uint64_t id, const JobView& job);
     void update_explanations(bool has_seen_jobs);
     void note_takeover();
+    bool has_guessed_ttl() const;
     void check_scans();
 
     World& world_;

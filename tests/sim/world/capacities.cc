@@ -24,8 +24,9 @@ std::string draw_capacities(const Features& features, Dice dice) {
     draw("observations_per_kind", values.observations_per_kind, 1, 2);
     draw("sampled_write_keys", values.sampled_write_keys, 1, 8);
     // Half of the window is for resyncs. At 100 ms one at a time serves five appends a second, and these clients
-    // send 20.
-    const int scale = features.has(Feature::steady_appends) ? 16 : 1;
+    // send 20. The resyncs of steady timeouts do not fit into the hold of a switch either.
+    const bool has_distant_timeouts = features.has(Feature::steady_timeouts) && features.has(Feature::distance);
+    const int scale = features.has(Feature::steady_appends) || has_distant_timeouts ? 16 : 1;
     draw("pending_window", values.pending_window, scale, 4 * scale);
     // With a small window too, each steady append would take a resync of its own, and a distant target never catches
     // up.
