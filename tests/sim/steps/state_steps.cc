@@ -80,11 +80,15 @@ Words creation_of(const MigrationView& migration) {
     return words;
 }
 
-/// Penumbra may have confirmed a tenant with its rows in a later table. The refusal then names the remedy.
+/// Penumbra may have confirmed a tenant with its rows in a later table, and an excluded table may have been dropped.
+/// The refusal names either.
 void create_again(World& world, MigrationView migration) {
     const auto result = world.command(creation_of(migration));
     if (result.succeeded()) return;
     migration.is_rest |= result.errors.find("or use --rest") != std::string::npos;
+    std::erase_if(migration.denied, [&result](const routing::TablePattern& pattern) {
+        return result.errors.find(fmt::format("'{}' matches nothing", pattern.text())) != std::string::npos;
+    });
     insist(world, creation_of(migration));
 }
 
