@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import os
+import re
+import urllib.request
 from collections.abc import Callable
 
 import pytest
@@ -35,3 +37,26 @@ def test_a_table_of_large_rows_moves(penumbra: Callable[..., Penumbra], both: tu
     for session in both:
         assert session.execute("SELECT body FROM files WHERE system_domain_id = 't7' AND id = 7").one().body == body
     assert target.execute("SELECT id FROM files WHERE system_domain_id = 't0' AND id = 0").one().id == 0
+
+
+@pytest.mark.slow
+def test_samples_leave_a_node_room_for_large_writes(penumbra: Callable[..., Penumbra], both: tuple[Session, Session],
+                                                    connect: Callable[..., Session], keyspace: str) -> None:
+    for session in both:
+        session.execute("CREATE TABLE files (system_domain_id text PRIMARY KEY, body blob)", timeout=60)
+    process = penumbra("--allowed-skew", "10s", "--verify.sample-period", "1s")
+    process.cli("migration", "create", "all", "--table", f"{keyspace}.*", "--purpose", "standby", "-o", "json")
+    process.cli("run", "all", "--allow-empty", "-o", "json", timeout=600)
+    application = connect(process)
+    insert = application.prepare(f"INSERT INTO {keyspace}.files (system_domain_id, body) VALUES (?, ?)")
+    body = os.urandom(ROW_BYTES)
+
+    # A sample lists all partitions of a table that has so few.
+    for number in range(3 * ROWS):
+        application.execute(insert, (f"t{number % 100}", body), timeout=60)
+
+    with urllib.request.urlopen(f"http://{process.admin}/metrics", timeout=5) as page:
+        counts = re.findall(r"^penumbra_sample_rows_read_total\S* (\S+)", page.read().decode(), re.MULTILINE)
+    assert sum(map(float, counts)) > 100
+    for session in both:
+        assert session.execute("SELECT body FROM files WHERE system_domain_id = 't7'").one().body == body

@@ -17,6 +17,8 @@ namespace {
 /// In points. An empty table is read too.
 constexpr std::size_t kListingCost = 1;
 constexpr std::size_t kKeysPerRequest = LoadedRows::kLeast;
+/// A regular sample runs at any load and has no deadline. The server holds a whole row for each key.
+constexpr std::size_t kKeysPerPacedRequest = 4;
 /// A cluster that loads fewer rows at a time could not list several keys at each point before the sample's deadline.
 constexpr std::size_t kRowsForSeveralKeys = 64;
 
@@ -118,7 +120,7 @@ Task<Result<std::vector<PartitionKey>>> RowPicker::list(routing::Side side, Toke
     KeyPage page{range, {}};
     while (page.keys.size() < limit && page.range.start < page.range.end) {
         const auto listed = page.keys.size();
-        const auto asked = std::min(limit - listed, kKeysPerRequest);
+        const auto asked = std::min(limit - listed, pass_.reads.is_paced ? kKeysPerPacedRequest : kKeysPerRequest);
         auto text = shape_->select_keys(page.range, fmt::format(" LIMIT {}{}", asked, scan_suffix(clusters_.of(side))));
         auto values = shape_->range_values(page.range);
         AWAIT_VALUE(const auto rows, reader_.seek(side, Seek::keys, std::move(text), std::move(values), asked));
