@@ -101,9 +101,13 @@ bool Scope::can_select(const cql::Table& table, const TenantColumns& tenant_colu
                                [column](const auto& one) { return cql::from_text(*column->type, one).has_value(); });
 }
 
+bool Scope::names(std::string_view keyspace, std::string_view table) const {
+    const auto takes_all = [&](const Scope& other) { return other.all_tenants() && other.names(keyspace, table); };
+    return covers_table(keyspace, table) && std::ranges::none_of(except, takes_all);
+}
+
 bool Scope::names(const cql::Table& table) const {
-    const auto takes_all = [&](const Scope& other) { return other.all_tenants() && other.names(table); };
-    return covers_table(table.keyspace, table.name) && std::ranges::none_of(except, takes_all);
+    return names(table.keyspace, table.name);
 }
 
 bool Scope::moves(const cql::Table& table, const TenantColumns& tenant_column) const {

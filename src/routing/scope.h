@@ -64,6 +64,7 @@ struct Scope {
     /// Whether this scope can select the rows of its tenants in the table, whatever the table's name.
     bool can_select(const cql::Table& table, const TenantColumns& tenant_column) const;
     /// Whether the patterns name the table, and no scope in `except` has all of it.
+    bool names(std::string_view keyspace, std::string_view table) const;
     bool names(const cql::Table& table) const;
     /// Whether the table can have rows of this scope.
     bool moves(const cql::Table& table, const TenantColumns& tenant_column) const;

@@ -210,7 +210,8 @@ std::set<std::string> RestartWatch::keyspaces() const {
     std::set<std::string> names;
     for (const auto& table : tables()) {
         const auto covers = [&table](const auto& one) {
-            return routing::is_shadowed(one.second.phase) && one.second.scope.covers_table(table.first, table.second);
+            return routing::is_shadowed(one.second.phase) &&
+                   (one.second.scope.names(table.first, table.second) || INJECT("control.watch_foreign_replicas"));
         };
         if (!names.contains(table.first) && std::ranges::any_of(book_.all(), covers)) names.insert(table.first);
     }
