@@ -58,7 +58,7 @@ class Counting final : public LiveTraffic {
         updates.pop_front();
     }
 
-    bool is_held() const { return held_; }
+    bool is_holding() const { return held_; }
 
     std::int64_t primary = 0, shadow = 0;
     std::deque<std::int64_t> updates;
@@ -149,7 +149,7 @@ TEST_F(ReconcilerCounterTest, AJobWaitsOutAnOutageWithoutAHold) {
     traffic.shadow = 8;
     int refusals = 6;  // at ALL, then at LOCAL_QUORUM
     to.answer = [&, as_usual = to.answer](const testing::FakeSession::Asked& asked) -> Result<cql::Rows> {
-        if (traffic.is_held() && refusals-- > 0) return fail(testing::server_says(cql::ErrorCode::unavailable));
+        if (traffic.is_holding() && refusals-- > 0) return fail(testing::server_says(cql::ErrorCode::unavailable));
         return as_usual(asked);
     };
     EXPECT_EQ(compare(Fix::repair).repaired, 1U);
