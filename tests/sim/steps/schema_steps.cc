@@ -88,6 +88,9 @@ void truncate(World& world, Dice& /*dice*/, AppTable& table) {
         world.only_copies.erase(&partition);
         if (world.application.with_future_cells.contains(&partition))
             world.application.with_truncated_future_cells.insert(&partition);
+        // The resync of a missed TRUNCATE has to date a later write with an old timestamp after the shadow's cells.
+        const bool was_missed = !world.rows_on(other(world.authority_of(partition)), partition).empty();
+        if (was_missed && world.features.has(Feature::old_timestamps)) world.ever_differed.insert(&partition);
         if (!has_late_writes) continue;
         world.excuse(partition, "write_after_truncate");
         world.truncated_with_late_writes.insert(&partition);
