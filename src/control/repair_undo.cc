@@ -117,7 +117,8 @@ Task<Result<bool>> RepairUndo::restore(const Migration* migration, const sync::U
         const bool is_recreated =
             entry->cluster != side && !entry->table_id.empty() && entry->table_id != to_string(table->id);
         if (is_recreated && !INJECT("control.undo_into_new_table")) co_return false;
-        AWAIT_VALUE(const bool is_deleted, was_emptied(primary, entry));
+        // An original value has outlasted every TRUNCATE from before the shadowing, such as the target's after a trial.
+        AWAIT_VALUE(const bool is_deleted, was_emptied(primary, entry, may_be_stale ? 0 : shadow_since));
         if (is_deleted) co_return false;
     }
     const auto made = sync::UndoCheck::make(*entry, *table);
@@ -142,10 +143,11 @@ Task<Result<bool>> RepairUndo::restore(const Migration* migration, const sync::U
     co_return check.is_shown(after);
 }
 
-Task<Result<bool>> RepairUndo::was_emptied(sync::GuardedSession primary, const sync::UndoEntry* entry) {
+Task<Result<bool>> RepairUndo::was_emptied(sync::GuardedSession primary, const sync::UndoEntry* entry,
+                                           std::int64_t not_before) {
     // A timestamp from the future does not tell when its value was written.
     const bool is_postdated = entry->timestamp > entry->saved_at && !INJECT("control.undo_postdated");
-    const auto written_at = is_postdated ? 0 : entry->timestamp.value_or(0);
+    const auto written_at = std::max(not_before, is_postdated ? 0 : entry->timestamp.value_or(0));
     if (changes_.was_emptied_since(entry->keyspace, entry->table, written_at)) co_return true;
     const sync::SelectOnNode select = [primary](std::string text, std::vector<cql::Cell> values) {
         cluster::QueryOptions options;

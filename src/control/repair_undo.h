@@ -55,7 +55,7 @@ class RepairUndo {
     /// Returns whether the entry may leave the log.
     Task<Result<bool>> restore(const Migration* migration, const sync::UndoEntry* entry, Chosen chosen);
     /// A TRUNCATE or a DROP leaves no tombstone that would hide a restored value.
-    Task<Result<bool>> was_emptied(sync::GuardedSession primary, const sync::UndoEntry* entry);
+    Task<Result<bool>> was_emptied(sync::GuardedSession primary, const sync::UndoEntry* entry, std::int64_t not_before);
     /// Writes to the primary. The shadow gets the value by a resync.
     Task<Status> write(const Migration* migration, const sync::UndoEntry* entry, std::string statement);
     sync::GuardedSession primary_of(const Migration& migration) const {

@@ -75,10 +75,7 @@ def test_a_write_over_several_migrations_is_applied_once(start_site) -> None:
         where = f"WHERE tenant = '{tenant}' AND id = -1"
         assert rows(session, f"SELECT l FROM items {where}") == [([7],)]
         assert rows(session, f"SELECT c, v FROM counts {where}") == [(0, 7), (1, 7)]
-    # Only the statement with IN cannot be divided between the migrations.
-    listed = site.get("/v1/at-risk")["at_risk"]
-    assert sorted(each["migration"] for each in listed) == ["acme", "birch"]
-    assert all(" IN " in each["cql"] for each in listed)
+    assert site.get("/v1/at-risk")["at_risk"] == []
 
 
 @pytest.mark.slow
