@@ -293,6 +293,7 @@ MakeMover sync_movers(std::vector<MoverShard> shards, sync::LiveTraffic& traffic
                 options.has_gaps = [&owed, shadow = routing::other(primary), scope = order.migration.id] {
                     return has_journal_gaps(owed, scope, shadow);
                 };
+                options.repeats_copy = !order.migration.sync.is_partial;
                 auto guesses = unknown_ttls_of(order.migration, options.evidence);
                 if (!is_resumed) pair.unknown_timestamp = begin_guesses(order.migration, guesses);
                 if (!INJECT("control.copy_unlisted_guess")) options.copied_side = copied;

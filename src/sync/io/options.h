@@ -100,6 +100,7 @@ struct WorkOptions {
     } expiry = Expiry::of_guesses;
     /// The shadow got its rows from files. A verify cannot compare what is hidden in them, and a copy overwrites that.
     bool is_preloaded = false;
+    bool repeats_copy = false;  ///< of a copy: the shadow has got every row before
     /// The primary has changed before a copy or verify, so its rows may come from a copy that the state does not know.
     bool may_have_copied_primary = false;
     std::optional<std::int64_t> switched_at = std::nullopt;  ///< of a verify: see DiffLimits

@@ -158,6 +158,11 @@ Task<Result<std::vector<RowKey>>> RowMarkers::missing(ShapePtr shape, std::vecto
 }
 
 Task<Status> RowMarkers::begin(ShapePtr shape, std::vector<RowKey> keys) {
+    // A missing original may have expired. The search or a verify decides that, and a repeated copy ends no doubt.
+    std::erase_if(keys, [&](const RowKey& key) {
+        return work_.options.repeats_copy && has_probably_expired(*shape, key, work_.pair.primary) &&
+               !INJECT("sync.copy_expired_guess");
+    });
     // A copy after a switch must not replace an original by its guess, which lacks the TTL.
     std::vector<RowKey> guesses;
     move_keys(keys, guesses, [&](std::size_t /*index*/, const RowKey& key) {
