@@ -197,10 +197,12 @@ GateResult check_in_step(const Move& move, const Facts& facts) {
     if (facts.health.has_repair_failed && !facts.health.has_newer_values && facts.health.sync == SyncState::unknown)
         return failed_repair(MoveGate::in_step, facts);
     const auto repair = facts.health.has_newer_values ? Remedy::discard_newer : Remedy::repair;
-    if (facts.health.next_job == NextJob::verify && facts.health.is_in_doubt)
-        return result(
-            MoveGate::in_step, false,
-            fmt::format("{}; `penumbra verify --in-doubt` compares the clusters", facts.health.unknown_reason));
+    if (facts.health.next_job == NextJob::verify && facts.health.is_in_doubt) {
+        const auto& reason = facts.health.unknown_reason;
+        return result(MoveGate::in_step, false,
+                      fmt::format("{}; `penumbra verify --in-doubt` compares the clusters",
+                                  reason.empty() ? "rows are in doubt" : reason));
+    }
     if (facts.health.sync == SyncState::unknown && (is_back || facts.health.is_in_doubt || facts.health.is_verified))
         return result(
             MoveGate::in_step, false,
