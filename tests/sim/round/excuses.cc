@@ -93,6 +93,7 @@ void Excuses::review() {
 bool Excuses::is_settled(const Partition& partition) {
     const auto side = world_.authority_of(partition);
     const auto* const owner = world_.owner_of(partition);
+    if (world_.has_lost_disk && world_.keeps_dropped_column(partition)) return false;
     // A late write may still reach the shadow after a TRUNCATE.
     if (world_.truncated_with_late_writes.contains(&partition) && owner && owner->is_shadowed() &&
         world_.view.state_of(other(side)) == "up" && world_.site(other(side)).cluster().pending_writes() > 0)

@@ -143,6 +143,9 @@ void lose_hosts(World& world) {
     world.disturbances.begin({.subject = "penumbra", .end = [] {}, .stalls_proxy = true});
     for (auto& proxy : world.deployment.proxies()) proxy.host.lose_disk();
     world.has_lost_disk = true;
+    for (auto* partition : world.application.tables.partitions()) {
+        if (world.keeps_dropped_column(*partition)) world.excuse(*partition, "change_lost_with_disk");
+    }
     world.deployment.etcd().restore({});
     world.etcd_snapshot.reset();
     world.explain_differences();

@@ -427,6 +427,15 @@ void World::give_up(Side side) {
     }
 }
 
+bool World::keeps_dropped_column(const Partition& partition) {
+    const auto on = [&](Side side) {
+        return site(side).cluster().catalog().table(partition.table().keyspace, partition.table().name);
+    };
+    const auto source = on(Side::source), target = on(Side::target);
+    return authority_of(partition) == Side::target && source && target &&
+           target->columns.size() > source->columns.size();
+}
+
 std::set<int> World::rows_on(Side side, const Partition& partition) {
     std::set<int> ids;
     if (side == retired) return ids;

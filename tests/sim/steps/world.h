@@ -93,6 +93,8 @@ class World {
     void apply_remedies();
     /// The cluster is gone for good. The other one may have the only copy of rows that it no longer serves.
     void give_up(routing::Side side);
+    /// Whether the target serves the partition, and lacks the DROP of a column that the source has applied.
+    bool keeps_dropped_column(const Partition& partition);
     /// The ids of the partition's rows on one cluster.
     std::set<int> rows_on(routing::Side side, const Partition& partition);
 
