@@ -99,7 +99,7 @@ def test_a_short_gc_grace_on_the_target_closes_a_gate(penumbra, both, keyspace) 
     both[1].execute("ALTER TABLE sessions WITH gc_grace_seconds = 10")
     process = penumbra(*FLAGS)
     create(process, keyspace, "acme")
-    named = f"{keyspace}.sessions (source 864000, target 10)"
+    named = f"{keyspace}.sessions (source: gc_grace_seconds = 864000; target: gc_grace_seconds = 10)"
     assert named in closed_gates(process, "switch", "acme", "--to", "shadow_async")["tombstones_kept"]
     assert named in str(process.http("GET", "/v1/check")[1])
 

@@ -139,7 +139,9 @@ def test_writes_at_risk_are_counted_before_and_listed_after(start_site, link) ->
 
     site.restore(site.lost)  # Only this cluster has the increment. The undo log must keep it.
     site.process.settled()
-    site.cli("undo", "restore", "acme", "--all")
+    # Earlier tests truncate the table. `--all` then keeps a value of the target, which may be from an earlier move.
+    (saved,) = site.cli("undo", "list", "acme")["entries"]
+    site.cli("undo", "restore", "acme", *(["--all"] if site.lost == "source" else ["--entry", str(saved["entry"])]))
     session = site.connect()
     assert rows(session, f"SELECT v FROM {table} WHERE {key}") == [(11,)]
     assert not ledger.losses(session)
