@@ -49,7 +49,7 @@ class WriteAuditTest : public ::testing::Test {
 
     static Task<Result<journal::EntryId>> appended() { co_return journal::EntryId(1); }
 
-    void audit() {
+    void audit(std::uint64_t uncompared = 0) {
         WriteAuditOptions options;
         options.samples = samples;
         options.whole_scope = [](routing::ScopeId) { return ReplayScope(); };
@@ -68,7 +68,7 @@ class WriteAuditTest : public ::testing::Test {
         });
         loop.run_void([&] { return running->stop(); });
         loop.on([&] { running.reset(); });
-        EXPECT_EQ(samples->dropped(), 0U);
+        EXPECT_EQ(samples->dropped(), uncompared);
     }
 
     cluster::testing::Loop loop;
@@ -96,6 +96,18 @@ TEST_F(WriteAuditTest, AWriteThatTheShadowIgnoredIsFoundAndRepaired) {
     EXPECT_TRUE(samples->differs(42));
     EXPECT_THAT(example, ::testing::StartsWith("column v of k=7"));
     EXPECT_EQ(resyncs, 1);
+}
+
+TEST_F(WriteAuditTest, AColumnThatOneClusterHasDroppedSinceIsNotHeldAgainstTheStatement) {
+    auto table = testing::FakeTable::shape()->table();
+    table.dropped["v"] = 1;  // in milliseconds
+    auto schema = std::make_shared<cql::Schema>();
+    schema->add_table(std::move(table));
+    target.schema_now = [schema] { return schema; };
+    on_target.row(7, 5) = {.size = 1, .written = 10};
+    audit(1);
+    EXPECT_FALSE(samples->differs(42));
+    EXPECT_EQ(resyncs, 0);
 }
 
 TEST_F(WriteAuditTest, AWriteThatATruncateRemovedIsRepairedAndNotHeldAgainstTheStatement) {
