@@ -314,6 +314,7 @@ bool Chain::delete_settled(bool& deleted) {
 
 bool Chain::clean_up(std::uint64_t next_sequence, Wants wants) {
     bool again = false;
+    wants_clean_up_ = false;  // A segment that is closed below may make a move of rejected entries worthwhile.
     if (auto* last = newest(); last && last->end > kSegmentHeaderBytes) {
         const bool due =
             wants.small || last->size >= limits_.idle_bytes || clock_->now() - last->opened_at >= limits_.idle_age;
@@ -325,7 +326,6 @@ bool Chain::clean_up(std::uint64_t next_sequence, Wants wants) {
             }
         }
     }
-    wants_clean_up_ = false;
     again |= update_checkpoint(wants);
     // What goes may be what kept another one: again, with the directory synced in between, until nothing more goes.
     for (bool deleted = true; deleted;) {

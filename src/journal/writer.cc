@@ -151,17 +151,18 @@ void Writer::collect(Figures& figures) const {
 
 void Writer::run() {
     try_again_ = clean_up(false);  // what recovery found settled or empty
+    const auto wants_clean_up = [this] {
+        return std::ranges::any_of(chains_, [](const auto& at) { return at.second.wants_clean_up(); });
+    };
     for (;;) {
         const bool stopping = stopping_;
         const bool wrote = write_pending();
         for (auto& done : taken_waiters_) done();
         taken_waiters_.clear();
-        const bool left_behind =
-            std::ranges::any_of(chains_, [](const auto& at) { return at.second.wants_clean_up(); });
-        if (clean_up_asked_.exchange(false) || left_behind ||
+        if (clean_up_asked_.exchange(false) || wants_clean_up() ||
             clock_.now() >= std::min(next_clean_up_, checkpoint_due()))
             try_again_ |= clean_up(false);
-        if (wrote) continue;
+        if (wrote || wants_clean_up()) continue;
         if (stopping) break;
         wait();
     }
