@@ -89,8 +89,7 @@ void Entries::update(const Ledger& ledger, SpillQueue& queue) {
             stream.spilled_queues.erase(&queue);
         }
     }
-    if (queue.is_listed && !stream.can_load && queue.resident <= share(ledger.stream, queue) / 2)
-        stream.can_load = true;
+    if (queue.is_listed && !stream.can_load && has_room(ledger.stream, queue)) stream.can_load = true;
 }
 
 void Entries::check_drained(Segment& segment) {

@@ -35,6 +35,10 @@ class Entries {
     Entry* find(EntryId id);
     /// The number of entries that this queue of the stream may keep in memory.
     std::size_t share(std::uint8_t stream, const SpillQueue& queue) const;
+    /// Whether the queue uses at most half its share, so that its spilled entries are loaded.
+    bool has_room(std::uint8_t stream, const SpillQueue& queue) const {
+        return queue.resident <= share(stream, queue) / 2;
+    }
 
     /// An append is accepted. Needs no mutex.
     void accept(Ledger& ledger, std::uint64_t count = 1);

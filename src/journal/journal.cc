@@ -365,7 +365,8 @@ Spilled Journal::spilled(std::uint8_t stream, std::uint32_t scope) const {
     };
     const auto entries = state_->index->lock();
     const auto* const ledger = entries->find_ledger(stream, scope);
-    return ledger ? Spilled{front(ledger->queues[0]), front(ledger->queues[1])} : Spilled{};
+    if (!ledger) return {};
+    return {front(ledger->queues[0]), front(ledger->queues[1]), !entries->has_room(stream, ledger->queues[0])};
 }
 
 Result<Page> Journal::scan(std::uint8_t stream, Page::Position from) const {

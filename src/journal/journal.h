@@ -97,6 +97,7 @@ struct Spilled {
         std::int64_t appended_at = 0;  ///< of that entry, or of an older one
     };
     std::optional<Front> untagged, tagged;
+    bool is_untagged_full = false;  ///< no untagged entry is loaded before some of those in memory have ended
 };
 
 /// The released entries in memory that a reader has not seen yet.

@@ -23,7 +23,7 @@ std::optional<ReadPosition> next_to_load(Entries& entries, std::uint8_t number, 
     const SpillRun* lowest = nullptr;
     auto again_at = SteadyTime::max();
     for (const auto* queue : stream.spilled_queues) {
-        if (queue->resident > entries.share(number, *queue) / 2) continue;
+        if (!entries.has_room(number, *queue)) continue;
         if (now < queue->paused_until) {
             again_at = std::min(again_at, queue->paused_until);
         } else if (!lowest || key(queue->runs.front()) < key(*lowest)) {

@@ -96,7 +96,8 @@ sync::Extent tables_of(const sync::Extent& sample) {
 }
 
 /// What the end of a job means for its migration. Nothing for a cleanup, and for a clean sample.
-std::optional<Event> event_of(const JobRecord& record, const sync::Checkpoint* checkpoint, sync::Extent rejected) {
+std::optional<Event> event_of(const JobRecord& record, const sync::Checkpoint* checkpoint, sync::Extent rejected,
+                              bool precedes_statements) {
     const auto& report = record.report;
     const bool is_done = record.state == JobState::done;
     if (record.kind == JobKind::cleanup) return std::nullopt;
@@ -133,7 +134,8 @@ std::optional<Event> event_of(const JobRecord& record, const sync::Checkpoint* c
                               .divergence = report.divergence,
                               .rejected = std::move(rejected),
                               .schema_only = report.schema_only,
-                              .unnamed = report.unnamed};
+                              .unnamed = report.unnamed,
+                              .precedes_statements = precedes_statements};
 }
 
 }  // namespace
@@ -146,7 +148,8 @@ struct Jobs::Running {
     CheckpointRows stored;
     RepairMandate mandate = RepairMandate::keep_newer;
     VerifyExtent extent;
-    sync::Extent rejected;  // see event::VerifyEnded
+    sync::Extent rejected;             // see event::VerifyEnded
+    bool precedes_statements = false;  // the same
     bool stop_requested = false;
     bool is_abandoned = false;
     bool over = false;
@@ -453,6 +456,8 @@ Task<Status> Jobs::prepare(RunningPtr job, MoverOrder* order) {
             job->stored.restart_verify(now);
         }
         order->migration = *kept;
+        const auto shadow = routing::other(routing::primary_of(kept->phase));
+        job->precedes_statements = kept->sync.is_primary_suspect() && owed_.has_spilled_statements(shadow, scope);
     }
     job->last.waits.clear();
     if (!job->resumes) {
@@ -603,7 +608,7 @@ Task<void> Jobs::finish(RunningPtr job, Result<sync::Report> result) {
         }
         return after.epoch;
     };
-    const auto ended = event_of(record, job->checkpoint.get(), job->rejected);
+    const auto ended = event_of(record, job->checkpoint.get(), job->rejected, job->precedes_statements);
     auto storing = ended ? book_.apply(record.scope, *ended, write) : book_.store(record.scope, write);
     auto stored = co_await std::move(storing);
     if (!stored && ended) book_.note(record.scope, *ended);

@@ -147,6 +147,7 @@ class Transition {
         sync_.divergence = job.divergence;
         if (read.is_all())
             sync_.full_verify = {verify_.started_at.value_or(0), now_, job.rows, largest_of(job.table_rows)};
+        const auto doubts_before = sync_.doubts;
         if (job.state == VerifyState::clean) {
             narrow_doubts({}, job);
             sync_.is_partial = sync_.is_rebuilt = false;
@@ -155,6 +156,7 @@ class Transition {
         }
         if (!job.unnamed.empty() && !INJECT("control.explain_loss_by_backlog"))
             doubt_both("the clusters differed after a restart of the primary, behind a long backlog", job.unnamed);
+        if (job.precedes_statements && !sync_.is_primary_suspect()) keep_losses_of_shadow(doubts_before);
         if (sync_.doubts.empty()) return prove(job.skips_shadow_table && !INJECT("control.trust_skipped_table"));
         for (const auto& one : sync_.doubts) {
             if (!one.precedes_verify) outdate_verify(one.why);
@@ -348,6 +350,14 @@ class Transition {
     void see_differences(const std::string& why, Extent rows) {
         sync_.doubts.add({Cause::differs, why, std::move(rows), now_, false, true});
         sync_.doubts.update([&why](Doubt& one) { one.why = one.cause == Cause::differs ? why : one.why; });
+    }
+
+    /// A statement that is replayed after the verify can restore a row whose DELETE the shadow has lost.
+    void keep_losses_of_shadow(const Doubts& doubts) {
+        for (auto one : doubts) {
+            one.precedes_verify = false;
+            if (one.cause == Cause::shadow_lost || one.cause == Cause::unknown) sync_.doubts.add(std::move(one));
+        }
     }
 
     /// The doubts that the verify has read keep only the rows that it left unequal.

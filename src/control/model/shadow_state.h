@@ -84,6 +84,8 @@ struct VerifyEnded {
     sync::Extent rejected = {};     ///< A write that the shadow has rejected explains a difference in these rows.
     sync::Extent schema_only = {};  ///< see sync::Report
     sync::Extent unnamed = {};      ///< the same
+    /// It began while statements were spilled. Those of a suspect primary may wait for its end.
+    bool precedes_statements = false;
 };
 
 /// A sample has found differences.

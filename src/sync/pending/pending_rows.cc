@@ -84,23 +84,37 @@ bool PendingRows::has_pending(routing::Side shadow, routing::ScopeId scope, cons
 bool PendingRows::has_unsent(routing::Side shadow, routing::ScopeId scope, const std::optional<Rows>& row,
                              std::int64_t appended_by) {
     const auto stream = write_stream(shadow);
-    const auto spilled = journal_.spilled(stream, scope.value()).untagged;
-    if (spilled && spilled->appended_at <= appended_by) return true;
+    const auto spilled = journal_.spilled(stream, scope.value());
     const auto lock = refresh(stream);
     const std::lock_guard resynced_lock(resynced_mutex_);
+    const auto& index = streams_[stream].index;
+    if (spilled.untagged && spilled.untagged->appended_at <= appended_by) {
+        if (!spilled.is_untagged_full || !awaits_verify(index, scope)) return true;
+    }
     const ItemIndex::Filter is_unsent = [&](const Item& item) {
         return item.entry.appended_at <= appended_by && (!row || item.rows.empty() || names_row(item, *row)) &&
                !resynced_.contains(item.id()) && is_pending(item);
     };
-    const auto& index = streams_[stream].index;
     return row ? index.find(ItemIndex::Group::statements, scope, *row, is_unsent) != nullptr
                : index.has_statement(scope, is_unsent);
 }
 
-void PendingRows::set_resynced(journal::EntryId statement, bool is_so) {
+bool PendingRows::awaits_verify(const ItemIndex& index, routing::ScopeId scope) const {
+    const ItemIndex::Filter is_held_back = [this](const Item& item) {
+        const auto found = resynced_.find(item.id());
+        return found != resynced_.end() && found->second == Resynced::held_back;
+    };
+    const ItemIndex::Filter is_unsent = [this](const Item& item) {
+        return !resynced_.contains(item.id()) && is_pending(item);
+    };
+    return !resynced_.empty() && !index.has_statement(scope, is_unsent) && index.has_statement(scope, is_held_back) &&
+           !INJECT("sync.await_blocked_statements");
+}
+
+void PendingRows::set_resynced(journal::EntryId statement, std::optional<Resynced> state) {
     const std::lock_guard lock(resynced_mutex_);
-    if (is_so) {
-        resynced_.insert(statement);
+    if (state) {
+        resynced_[statement] = *state;
         resynced_changed_.notify();
     } else {
         resynced_.erase(statement);

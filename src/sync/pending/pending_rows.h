@@ -1,9 +1,10 @@
 #pragma once
 
 #include <array>
+#include <cstdint>
+#include <map>
 #include <mutex>
 #include <optional>
-#include <set>
 #include <vector>
 
 #include "runtime/notifier.h"
@@ -24,11 +25,13 @@ class PendingRows {
     /// Whether a write or resync of the row is pending that was appended by that time. A spilled entry counts for every
     /// row.
     bool has_pending(routing::Side shadow, routing::ScopeId scope, const Rows& row, std::int64_t appended_by);
-    /// The same for the statements that the replay will send. Without a row, it asks about the whole scope.
+    /// The same for the statements that the replay will send. Without a row, it asks about the whole scope. Spilled
+    /// statements do not count while those in memory wait for a verify, because that verify would never end.
     bool has_unsent(routing::Side shadow, routing::ScopeId scope, const std::optional<Rows>& row,
                     std::int64_t appended_by);
-    /// The replay tells that it resyncs the rows of a statement instead, and that such a statement has ended.
-    void set_resynced(journal::EntryId statement, bool is_so);
+    enum class Resynced : std::uint8_t { running, held_back };
+    /// The replay tells that it resyncs the rows of a statement instead. No `state` means that the statement has ended.
+    void set_resynced(journal::EntryId statement, std::optional<Resynced> state);
     const Notifier& resynced_changed() const { return resynced_changed_; }
     /// How far one of these columns may differ because of the row's entries and follow-ups. A spilled entry counts for
     /// every row. It explains `of_table`, which is Drift::counter_ahead if a statement has emptied the table. A resync
@@ -59,12 +62,14 @@ class PendingRows {
 
     /// Locks the stream's index, and brings it up to date.
     std::unique_lock<std::mutex> refresh(std::uint8_t stream);
+    /// Whether the replay resyncs every statement of the scope in `index`, and holds some back. Requires both locks.
+    bool awaits_verify(const ItemIndex& index, routing::ScopeId scope) const;
     bool is_pending(const Item& item) const { return journal_.released(item.id()).has_value(); }
 
     const journal::Journal& journal_;
     std::array<Stream, 4> streams_;
     std::mutex resynced_mutex_;
-    std::set<journal::EntryId> resynced_;
+    std::map<journal::EntryId, Resynced> resynced_;
     Notifier resynced_changed_;
 };
 

@@ -210,7 +210,7 @@ void Replayer::advance(const QueuedPtr& queued, bool has_turn) {
         drainer_.add(queued);
     } else if (step.action == Action::claim && (has_turn || !item.is_range())) {
         if (item.is_range()) scheduler_.range_began(item.scope());
-        if (item.is_statement()) context_.follow_ups.rows().set_resynced(item.id(), true);
+        if (item.is_statement()) context_.follow_ups.rows().set_resynced(item.id(), PendingRows::Resynced::running);
         // Older retries may wait for it since the cluster was the primary, and its resync waits for them.
         if (item.entry.is_retried) queue_.wake({Signal::Kind::item, item.id().value()});
         claims_.claim(queued);
@@ -255,7 +255,7 @@ void Replayer::reject(const journal::EntryInfo& entry, std::string_view reason) 
 
 void Replayer::release_claim(const QueuedItem& queued) {
     if (queued.item->is_statement() && queued.mark.tick != 0)
-        context_.follow_ups.rows().set_resynced(queued.item->id(), false);
+        context_.follow_ups.rows().set_resynced(queued.item->id(), std::nullopt);
     if (queued.item->is_range() && claims_.is_held_by(queued)) scheduler_.range_ended(queued.item->scope());
     claims_.release(queued);
 }
@@ -341,6 +341,8 @@ void Replayer::record(const QueuedPtr& queued, Action action, StepOutcome outcom
         meter_.paused(scope && !scope->name.empty() ? scope->name : "all others", outcome.error);
         if (outcome.kind == StepOutcome::Kind::outage) context_.pacer().restart(context_.side);
     }
+    if (outcome.kind == StepOutcome::Kind::held_back && item.is_statement() && queued->mark.tick != 0)
+        context_.follow_ups.rows().set_resynced(item.id(), PendingRows::Resynced::held_back);
     // Its repair may still arrive, so a resync that has begun already cannot stand for it.
     if (action == Action::compare && outcome.is_failure()) queued->changed_at = queue_.tick();
     const bool was_claimed = claims_.is_held_by(*queued);

@@ -319,6 +319,15 @@ TEST(ShadowState, TheShadowOfASuspectPrimaryStaysWhole) {
     EXPECT_EQ(treatment_of(moved.sync, RepairMandate::automatic, kTables[0], kToken), Treatment::overwrite);
 }
 
+TEST(ShadowState, AVerifyAheadOfSpilledStatementsClearsOnlyThePrimary) {
+    auto migration = proven_and({"source_lost_a", "b_journal_lost", "verify_doubts"});
+    apply(migration, event::VerifyEnded{.precedes_statements = true}, 60);
+    EXPECT_FALSE(migration.sync.is_primary_suspect());
+    EXPECT_EQ(migration.sync.doubts.rows(), table(1));
+    EXPECT_FALSE(migration.sync.proven_at);
+    EXPECT_TRUE(health_of(migration, {}).starts_next_job);
+}
+
 TEST(ShadowState, NoRepairIsAdvisedThatPenumbraIsAboutToRun) {
     const auto moved = proven_and({"source_lost_a", "verify_doubts", "a_differs", "failover"});
     HealthFacts facts;
