@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "base/inject.h"
 #include "control/model/lifetimes.h"
 #include "sync/pending/at_risk_log.h"
 
@@ -55,6 +56,8 @@ HealthFacts HealthMonitor::facts_of(const Migration& migration) const {
         auto missing = tables_.missing(migration);
         facts.missing_table = std::move(missing.table);
         facts.awaits_table = missing.is_pending;
+        if (migration.sync.is_partial && migration.copy.state == CopyState::failed && !facts.awaits_table)
+            facts.schema_refuses_copy = tables_.refuses_copy(migration) && !INJECT("control.advise_refused_copy");
         facts.awaits_roles = with_.pending_ddl->has_role_change(routing::other(routing::primary_of(migration.phase)));
         facts.dispute = tables_.dispute_of(migration);
         // A restart forgets the count.

@@ -256,8 +256,8 @@ bool Assessment::report_outage() {
 void Assessment::choose_next_step() {
     const auto phase = migration_.phase;
     const auto next = routing::next(phase);
-    // Jobs and rejected writes wait for the table.
-    if (!facts_.missing_table.empty()) {
+    // Jobs and rejected writes wait for the schema.
+    if (!facts_.missing_table.empty() || facts_.schema_refuses_copy) {
         health_.next_action = "schema_copy";
         health_.next_command = "penumbra schema copy";
         return;

@@ -48,6 +48,7 @@ struct HealthFacts {
     std::uint64_t lost_ttls = 0;        ///< see sync::KeyOnlyEnds::lost()
     std::string overdue_expiry = {};    ///< see control::overdue_expiry()
     TakeoverPtr takeover = nullptr;     ///< see takeover_of()
+    bool schema_refuses_copy = false;   ///< the copy has failed, and the schemas differ
 };
 
 /// A job that a migration requires to be proven whole.

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "base/inject.h"
+#include "sync/rows/schema_check.h"
 
 namespace penumbra::control {
 
@@ -203,6 +204,13 @@ TableWatch::Missing TableWatch::missing(const Migration& migration) const {
         return {column ? fmt::format("the column {} of {}", column->name, table->cql_name()) : table->cql_name()};
     }
     return {{}, std::ranges::any_of(book_.service.unready, lacks_change) && !INJECT("control.in_step_without_ddl")};
+}
+
+bool TableWatch::refuses_copy(const Migration& migration) const {
+    const auto primary = routing::primary_of(migration.phase);
+    const auto& from = schemas_[static_cast<std::size_t>(primary)];
+    const auto& to = schemas_[static_cast<std::size_t>(routing::other(primary))];
+    return from && to && !sync::check_schema(*from, *to, migration.scope, columns_, sync::Derived::ignored).empty();
 }
 
 }  // namespace penumbra::control

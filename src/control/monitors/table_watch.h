@@ -44,6 +44,8 @@ class TableWatch {
     };
     /// The tables and columns of the migration that its primary has and its shadow lacks.
     Missing missing(const Migration& migration) const;
+    /// Whether a copy would be refused, because the schemas differ. It compares every table of the migration.
+    bool refuses_copy(const Migration& migration) const;
 
   private:
     /// The record that the table has under `schemas_`.

@@ -135,5 +135,19 @@ TEST(Checkpoints, ManyCopiesShareFourCommitsASecond) {
     });
 }
 
+TEST(Proof, ACopyThatTheSchemasRefuseIsFollowedByASchemaCopy) {
+    Scenario::play({}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        scenario.begin("acme", routing::Phase::shadow_async);
+        world.site(routing::Side::source).execute("ALTER TABLE shop.orders WITH default_time_to_live = 3600");
+        std::this_thread::sleep_for(Seconds(3));  // The proxy loads the schema.
+        EXPECT_FALSE(world.command({"copy", "acme"}).succeeded());
+        EXPECT_EQ(scenario.migration("acme").next_command, "penumbra schema copy");
+        succeed(world, {"schema", "copy"});
+        EXPECT_EQ(scenario.migration("acme").next_command, "penumbra copy acme");
+        succeed(world, {"copy", "acme"});
+    });
+}
+
 }  // namespace
 }  // namespace penumbra::sim::rounds
