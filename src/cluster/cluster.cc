@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "base/inject.h"
 #include "cluster/schema_rows.h"
 
 namespace penumbra::cluster {
@@ -163,22 +164,32 @@ Task<void> Cluster::watch(Cluster* self) {
 }
 
 Task<void> Cluster::follow_events() {
+    constexpr Nanos kRetryAfter = 1s;
     const auto is_up = [this] { return !stop_.requested() && connection_.is_open(); };
-    while (is_up()) {
+    LogLimit limit(std::chrono::minutes(1));
+    // A node that stalls keeps its connection, and sends no event twice.
+    const auto must_retry = [&](std::string_view message, const Status& loaded) {
+        if (std::uint64_t more = 0; !loaded && limit.pass(control_.now(), more))
+            log_.warn(message, {kv("cluster", name()), kv("error", loaded.error().what), kv("more", more)});
+        return !loaded && !INJECT("cluster.forget_failed_load");
+    };
+    for (bool retries_topology = false, retries_schema = false; is_up();) {
         wake_ = {};
+        const auto retry = retries_topology || retries_schema
+                               ? std::optional(control_.call_in(kRetryAfter, [this] { wake_.set(Unit{}); }))
+                               : std::nullopt;
         if (!topology_dirty_ && schema_events_.empty()) co_await wake_;
+        if (retry) control_.cancel(*retry);
         if (!is_up()) break;
         co_await sleep(20ms, &stop_);  // Changes come in flocks.
-        if (std::exchange(topology_dirty_, false)) {
+        if (std::exchange(topology_dirty_, false) || retries_topology) {
             const auto reloaded = co_await load_topology();
-            if (!reloaded)
-                log_.warn("cannot load the topology", {kv("cluster", name()), kv("error", reloaded.error().what)});
+            retries_topology = must_retry("cannot load the topology", reloaded);
         }
         const auto events = std::exchange(schema_events_, {});
-        if (events.empty()) continue;
+        if (events.empty() && !retries_schema) continue;
         const auto refreshed = co_await schemas_.refresh_after(schema_event_at_);
-        if (!refreshed)
-            log_.warn("cannot load the schema", {kv("cluster", name()), kv("error", refreshed.error().what)});
+        retries_schema = must_retry("cannot load the schema", refreshed);
         if (!on_schema_event_) continue;
         for (const auto& event : events) on_schema_event_(event);
     }

@@ -401,6 +401,12 @@ void Stream::fail_with(Error why) {
     if (handler) handler->on_closed(why);
 }
 
+void Stream::reset() {
+    constexpr linger kDiscard{.l_onoff = 1, .l_linger = 0};
+    if (fd_ >= 0) setsockopt(fd_, SOL_SOCKET, SO_LINGER, &kDiscard, sizeof kDiscard);
+    close();
+}
+
 void Stream::close() {
     if (fd_ < 0) return;
     if (tls_) {

@@ -89,6 +89,9 @@ class Stream final : Watcher, Deferred {
     void close_after_flush();
     /// At once; unsent bytes are lost. No handler is called any more.
     void close();
+    /// As close(), and the kernel drops what the peer has not acknowledged. It would otherwise retransmit that for
+    /// minutes.
+    void reset();
     bool is_open() const { return fd_ >= 0; }
     const Endpoint& peer() const { return peer_; }
     Endpoint local() const;

@@ -275,5 +275,41 @@ TEST(StalledNode, ARestartFindsAClusterWhoseContactPointsAreGone) {
     });
 }
 
+TEST(StalledNode, ALinkThatReturnsDeliversNoWriteOfAClosedConnection) {
+    Scenario::play({}, [](Scenario& scenario) {
+        auto& source = scenario.world().site(Side::source);
+        Client client(scenario.deployment().contact_points());
+        ASSERT_TRUE(client.execute({"CREATE TABLE shop.notes (tenant_id text PRIMARY KEY, n int)"}));
+        ASSERT_TRUE(client.execute({"INSERT INTO shop.notes (tenant_id, n) VALUES ('acme', 1)"}));
+        scenario.set_links(Side::source, network::blackhole);
+        EXPECT_FALSE(client.execute({"INSERT INTO shop.notes (tenant_id, n) VALUES ('acme', 2)"}));
+        std::this_thread::sleep_for(Seconds(40));
+        scenario.set_links(Side::source, network::open);
+        std::this_thread::sleep_for(Seconds(5));
+        EXPECT_EQ(source.cluster().read("SELECT n FROM shop.notes").value().print(), "(1)");
+    });
+}
+
+/// The source answers reads with `words` too late for a while. `change` runs in that time.
+void change_during_stall(Scenario& scenario, const std::string& words, const std::function<void()>& change) {
+    auto& source = scenario.world().site(Side::source).cluster();
+    source.delay_reads_with(words, Seconds(15));
+    change();
+    std::this_thread::sleep_for(Seconds(5));
+    source.delay_reads_with("", Nanos(0));
+    std::this_thread::sleep_for(Seconds(15));
+}
+
+TEST(StalledNode, ANewNodeIsFoundAfterAReadOfThePeersHasTimedOut) {
+    play_on_replicas(Phase::source_only, {"spare_nodes"}, [](Scenario& scenario) {
+        change_during_stall(scenario, "system.peers", [&] {
+            auto& site = scenario.world().site(Side::source);
+            site.cluster().join(3, Streaming::yes);
+            site.start();
+        });
+        EXPECT_EQ(scenario.get("/v1/status").at_pointer("/clusters/source/nodes"), 4);
+    });
+}
+
 }  // namespace
 }  // namespace penumbra::sim::rounds

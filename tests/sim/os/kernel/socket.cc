@@ -175,7 +175,11 @@ std::uint32_t Socket::events() const {
 void Socket::on_close() {
     network_.forget(*this);
     // RFC 2525, section 2.17: closing with unread data resets the connection.
-    if (state_ == State::connected) readable_bytes() > 0 ? transmit_reset() : transmit_end();
+    if (state_ == State::connected) {
+        drops_held_data_ =
+            options_.resets_at_close && network_.route(machine(), *remote_machine_).state == Route::State::blackhole;
+        readable_bytes() > 0 || options_.resets_at_close ? transmit_reset() : transmit_end();
+    }
     for (Socket* waiting : std::exchange(backlog_, {})) {
         if (waiting->is_connected()) waiting->transmit_reset();
         waiting->on_reset();
@@ -204,7 +208,10 @@ void Socket::transmit_data(std::string_view bytes) {
     auto& random = network_.random();
     const auto split = random.one_in(kSplitOneIn) ? random.below(bytes.size()) : 0;
     for (const auto part : {bytes.substr(0, split), bytes.substr(split)}) {
-        if (!part.empty()) transmit([peer = peer_, data = std::string(part)] { peer->on_data(data); });
+        if (part.empty()) continue;
+        transmit([this, peer = peer_, data = std::string(part)] {
+            if (!drops_held_data_) peer->on_data(data);
+        });
     }
 }
 

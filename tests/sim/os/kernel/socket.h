@@ -17,6 +17,7 @@ class Socket final : public Descriptor {
 
     struct Options {
         bool reuses_port = false;
+        bool resets_at_close = false;  ///< SO_LINGER with a time of 0
         Nanos receive_timeout = kNever;
         Nanos send_timeout = kNever;
     };
@@ -85,6 +86,7 @@ class Socket final : public Descriptor {
     std::size_t in_window_ = 0;  // bytes sent that the peer has not read
     bool has_sent_end_ = false;
     bool is_muted_ = false;
+    bool drops_held_data_ = false;  // it was reset at its close, while the link held its packets
 
     std::string received_;
     std::size_t consumed_ = 0;  // of `received_`

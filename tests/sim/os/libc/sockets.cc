@@ -45,9 +45,10 @@ int set_option(Socket::Options& options, int level, int name, const void* value)
     // No keepalive probes are sent, so the connection of a vanished peer stays.
     if (level == SOL_SOCKET && name == SO_KEEPALIVE) return 0;
     if (level == IPPROTO_TCP && (name == TCP_KEEPIDLE || name == TCP_KEEPINTVL || name == TCP_KEEPCNT)) return 0;
-    // The peer sees an orderly close in place of a reset.
-    if (level == SOL_SOCKET && name == SO_LINGER) return 0;
-    if (level == SOL_SOCKET && name == SO_REUSEPORT) {
+    if (level == SOL_SOCKET && name == SO_LINGER) {
+        const auto& wanted = *static_cast<const linger*>(value);
+        options.resets_at_close = wanted.l_onoff != 0 && wanted.l_linger == 0;
+    } else if (level == SOL_SOCKET && name == SO_REUSEPORT) {
         options.reuses_port = *static_cast<const int*>(value) != 0;
     } else if (level == SOL_SOCKET && name == SO_RCVTIMEO) {
         options.receive_timeout = to_timeout(value);
