@@ -418,6 +418,8 @@ Task<Status> WatchPass::check(ShapePtr shape, Work* work, routing::Side on, std:
     const auto copy_times = is_on_shadow ? work->to_times : work->from_times;
     const auto id = work->pair.scope_id;
 
+    // A retry may end the rejection while these rows are read.
+    const bool had_rejected = has_rejected(id, on) && !INJECT("sync.take_retried_delete_for_expiry");
     co_await original->reserve(keys.size());
     auto reading = read_neighbours(shape, original, original_times, keys, std::nullopt, &density_);
     auto read = co_await std::move(reading);
@@ -445,21 +447,25 @@ Task<Status> WatchPass::check(ShapePtr shape, Work* work, routing::Side on, std:
     checks_[id].rows += ends ? ends.value().waiting.size() : count;
     if (!ends) co_return fail(ends.error());
     if (!ends.value().waiting.empty()) checks_[id].obstacle = ends.value().obstacle;
-    auto taken = co_await take_ends(shape, work, on, &ends.value());
+    auto taken = co_await take_ends(shape, work, on, &ends.value(), had_rejected || has_rejected(id, on));
     co_return taken;
 }
 
-Task<Status> WatchPass::take_ends(ShapePtr shape, Work* work, routing::Side on, const RowMarkers::Ends* ends) {
+bool WatchPass::has_rejected(routing::ScopeId id, routing::Side on) const {
+    return options_.has_rejected && options_.has_rejected(id, on);
+}
+
+Task<Status> WatchPass::take_ends(ShapePtr shape, Work* work, routing::Side on, const RowMarkers::Ends* ends,
+                                  bool had_rejected) {
     const auto id = work->pair.scope_id;
     const auto& table = shape->table();
     auto& record = *options_.evidence.key_only_rows;
     auto& observations = *options_.evidence.observations;
     const auto is_guess = [&](const RowKey& key) { return record.guess_of(id, *shape, key).has_value(); };
     // A DELETE that timed out, was rejected or was in flight at a crash may have reached only one cluster.
-    const bool has_rejected = options_.has_rejected && options_.has_rejected(id, on);
     const auto shows_ttl = [&](const RowKey& key) {
         const auto& has_follow_up = work->options.has_follow_up;
-        return is_guess(key) && !has_rejected && !(has_follow_up && has_follow_up(resync_of(*shape, key))) &&
+        return is_guess(key) && !had_rejected && !(has_follow_up && has_follow_up(resync_of(*shape, key))) &&
                !may_have_crashed_write(scopes_, id, *shape, key);
     };
     const bool has_removals = loses_cells(options_.evidence, keyspace_and_table(*shape));

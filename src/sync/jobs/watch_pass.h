@@ -86,7 +86,9 @@ class WatchPass {
     /// Ends those of the rows that the other cluster lacks.
     Task<Status> check(ShapePtr shape, Work* work, routing::Side on, std::vector<RowKey> keys);
     /// Forgets the rows that need no further check, and records what their ends say about the table.
-    Task<Status> take_ends(ShapePtr shape, Work* work, routing::Side on, const RowMarkers::Ends* ends);
+    Task<Status> take_ends(ShapePtr shape, Work* work, routing::Side on, const RowMarkers::Ends* ends,
+                           bool had_rejected);
+    bool has_rejected(routing::ScopeId id, routing::Side on) const;
     /// Tells the gates if a cluster has no guessed marker left in the table.
     void note_guesses_over(routing::ScopeId id, const Checkpoint::TableName& name) const;
 
