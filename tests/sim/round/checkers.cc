@@ -124,8 +124,11 @@ void Checkers::observe(Side side, const Change& change) {
     const auto wrong = partition->mismatch(partition->select(), change.after, elapsed());
     if (!wrong) return;
     const auto text = fmt::format("{} left {}", change.statement, *wrong);
-    if (!partition->is_excused) damages_.push_back({partition, side, text});
-    // A pending write that has expired gets a TTL of one second, so that it still replaces older values.
+    // A pending write that has expired gets a TTL of one second, so that it still replaces older values. A failover
+    // serves no client until then.
+    const auto* const owner = world_.owner_of(*partition);
+    const bool is_unread = change.is_fleeting && owner && !owner->is_served && owner->has_switched;
+    if (!partition->is_excused && !is_unread) damages_.push_back({partition, side, text});
     if (const auto copy = world_.only_copies.find(partition);
         copy != world_.only_copies.end() && copy->second.whole_on == side && !change.is_fleeting) {
         world_.history.report({"only_copy_repaired",

@@ -78,6 +78,10 @@ void Excuses::grant_named_ttls(const MigrationView& migration) {
 }
 
 void Excuses::review() {
+    for (const auto& migration : world_.view.migrations) {
+        if (migration.rejected > 0 && migration.at_risk_listed > 0) retrying_.insert(migration.name);
+        if (migration.rejected == 0 && migration.pending == 0) retrying_.erase(migration.name);
+    }
     for (auto* partition : world_.application.tables.partitions()) {
         world_.history.count("partitions checked");
         if (!partition->is_excused) continue;
@@ -112,7 +116,9 @@ void Excuses::review(Partition& partition) {
     // A row that may be expiring now passes with any value, so the comparison is that of a much later read.
     const auto stored = world_.site(side).cluster().read(partition.select());
     const bool is_right = stored && !partition.mismatch(partition.select(), stored.value(), Nanos::max());
-    if (do_values_tell && is_right && (!is_proven || world_.is_right_on(other(side), partition))) {
+    // A rejected write can restore a row on the new primary if the failover has lost its DELETE.
+    const bool may_change = owner && retrying_.contains(owner->name);
+    if (do_values_tell && is_right && !may_change && (!is_proven || world_.is_right_on(other(side), partition))) {
         partition.is_excused = partition.needs_reset = false;
         world_.only_copies.erase(&partition);
         world_.truncated_with_late_writes.erase(&partition);

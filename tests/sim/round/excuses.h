@@ -2,6 +2,7 @@
 
 #include <map>
 #include <set>
+#include <string>
 
 #include "sim/steps/world.h"
 
@@ -30,6 +31,7 @@ class Excuses {
     std::set<const Partition*> on_target_;           ///< it was at the last check
     std::map<const Partition*, Nanos> shadowed_at_;  ///< the first check of their present shadowing
     std::set<const Partition*> unsynced_;            ///< the source was killed soon after that
+    std::set<std::string> retrying_;                 ///< migrations with writes that a failover has rejected
 };
 
 }  // namespace penumbra::sim::rounds
