@@ -159,9 +159,7 @@ Task<Result<std::vector<RowKey>>> RowMarkers::missing(ShapePtr shape, std::vecto
 
 Task<Status> RowMarkers::begin(ShapePtr shape, std::vector<RowKey> keys) {
     // A missing original may have expired. The search or a verify decides that, and a repeated copy ends no doubt.
-    // The rounds of the last two faults reach them only through a copy without this rule.
-    const bool leaves_guesses = work_.options.repeats_copy && !INJECT("sync.copy_expired_guess") &&
-                                !INJECT("sync.copy_guess_over_original") && !INJECT("sync.take_renewal_for_guess");
+    const bool leaves_guesses = work_.options.repeats_copy && !INJECT("sync.copy_expired_guess");
     std::erase_if(keys, [&](const RowKey& key) {
         return leaves_guesses && has_probably_expired(*shape, key, work_.pair.primary);
     });

@@ -596,6 +596,24 @@ TEST(Expiry, ACopyAfterTheSwitchKeepsTheTtlsOfUnlistedLocks) {
     });
 }
 
+// A copy over preloaded rows writes its markers above those of the files.
+TEST(Expiry, ACopyAfterTheSwitchKeepsTheTtlsOfPreloadedLocks) {
+    Scenario::play({}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        for (const auto side : routing::kSides) {
+            world.site(side).execute(
+                "CREATE TABLE shop.locks (tenant_id text, name int, PRIMARY KEY (tenant_id, name))");
+            world.site(side).execute("INSERT INTO shop.locks (tenant_id, name) VALUES ('acme', 0) USING TTL 40");
+        }
+        std::this_thread::sleep_for(Seconds(4));  // The proxy loads the schemas.
+        succeed(world, {"migration", "create", "acme", "--tenant", "acme", "--table", "shop.locks"});
+        succeed(world, {"run", "acme", "--until", "target_primary", "--preloaded"});
+        succeed(world, {"copy", "acme"});
+        std::this_thread::sleep_for(kLockTtl);
+        EXPECT_EQ(world.site(Side::source).cluster().read("SELECT name FROM shop.locks").value().print(), "");
+    });
+}
+
 TEST(Expiry, CompleteWaitsForLocksWhoseObservationDoesNotFit) {
     Scenario::play({}, [](Scenario& scenario) {
         set_capacities({.observations_per_kind = 0});
@@ -666,6 +684,27 @@ TEST(Expiry, ARenewalThatTheShadowRefusesIsRejected) {
         scenario.set_links(Side::target, network::cut);
         std::this_thread::sleep_for(Seconds(60));
         EXPECT_EQ(target.read("SELECT name FROM shop.locks").value().print(), "(1)");
+    });
+}
+
+// No deletion tells a guess from a client's row just after shadowing has begun. The resync also reads a static cell.
+TEST(Expiry, AlsoIfTheLockWasCopiedAndHasExpiredOnTheShadow) {
+    Scenario::play({}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        auto& source = world.site(Side::source);
+        Client client(scenario.deployment().contact_points());
+        const std::string insert = "INSERT INTO shop.locks (tenant_id, name) VALUES ('acme', 0) USING TTL ";
+        ASSERT_TRUE(client.execute(
+            {"CREATE TABLE shop.locks (tenant_id text, name int, n int STATIC, PRIMARY KEY (tenant_id, name))"}));
+        ASSERT_TRUE(client.execute({"UPDATE shop.locks SET n = 1 WHERE tenant_id = 'acme'"}));
+        ASSERT_TRUE(client.execute({insert + "40"}));
+        scenario.begin("acme", Phase::target_primary);
+        world.explain_differences();
+        source.execute("DELETE FROM shop.locks WHERE tenant_id = 'acme' AND name = 0");  // stands for its expiry
+        source.cluster().refuse_statements_with("INSERT INTO shop.locks");
+        ASSERT_TRUE(client.execute({insert + "600"}));
+        std::this_thread::sleep_for(Seconds(5));
+        EXPECT_THAT(world.command({"rejected", "export", "acme"}).output, testing::HasSubstr("INSERT INTO shop.locks"));
     });
 }
 
