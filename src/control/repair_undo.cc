@@ -93,13 +93,14 @@ Task<Result<bool>> RepairUndo::restore(const Migration* migration, const sync::U
     // A value of the target, or one that was saved before this shadowing, may stem from an earlier attempt. A copied
     // value may have expired. Any tombstone of the primary then has to win.
     const auto shadow_since = migration->shadow_since.value_or(0);
-    const bool may_be_stale = entry->cluster == routing::Side::target || entry->saved_at < shadow_since ||
-                              entry->cluster == observations_.copied_side(migration->id, shadow_since);
+    const auto copied = observations_.copied_side(migration->id, shadow_since);
+    const bool is_earlier = entry->saved_at < shadow_since;
+    const bool may_be_stale = entry->cluster == routing::Side::target || is_earlier || entry->cluster == copied;
     auto hidden_time =
         may_be_stale && chosen == Chosen::with_all ? 0 : std::min(unknown_timestamp(*migration), entry->saved_at);
     if (entry->is_absence) {
         // The row of an earlier attempt may have been written again with an old timestamp.
-        if (chosen == Chosen::with_all && entry->saved_at < shadow_since) co_return false;
+        if (chosen == Chosen::with_all && is_earlier) co_return false;
         hidden_time = entry->saved_at;
     }
     auto statement =
@@ -107,6 +108,9 @@ Task<Result<bool>> RepairUndo::restore(const Migration* migration, const sync::U
     if (statement.empty()) co_return true;  // it has expired
     // A deletion that reached this cluster as a repair has its own tombstone on the former primary alone.
     if (chosen == Chosen::with_all && entry->cluster == side && !INJECT("control.undo_deletions")) co_return false;
+    // A copy carries no tombstones, so its cluster lacks the deletions from before the shadowing.
+    if (chosen == Chosen::with_all && is_earlier && side == copied && !INJECT("control.undo_unshadowed_deletions"))
+        co_return false;
     const auto primary = primary_of(*migration);
     const auto schema = primary.schema();
     if (!schema) co_return fail(Errc::unavailable, "the schema of the primary is not loaded yet");
