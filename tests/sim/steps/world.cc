@@ -225,7 +225,11 @@ bool World::succeeds_directly(const Partition& partition, const Request& request
     twin.text = site(side).cluster().with_own_names(twin.text);
     history.count("errors compared with a direct client");
     const auto nodes = site(side).responsive_nodes();
-    return !nodes.empty() && Client(nodes, login).execute(twin).has_value();
+    if (nodes.empty() || !Client(nodes, login).execute(twin)) return false;
+    // The direct request comes later, and may have met a replica that was still down for the first one.
+    const bool needs_all =
+        request.consistency == cql::Consistency::all || request.consistency == cql::Consistency::three;
+    return !needs_all || site(side).started_at() < began;
 }
 
 const MigrationView* owner_in(const View& view, const Partition& partition) {

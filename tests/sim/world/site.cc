@@ -89,6 +89,7 @@ void Site::start() {
     }
     for (const auto node : members()) {
         if (nodes_[node] || is_abandoned_) continue;
+        started_at_ = elapsed();
         nodes_[node] = Process::spawn(hosts_[node], "cassandra", [this, node] { return cluster_.serve(node); });
     }
 }

@@ -42,6 +42,8 @@ class Site {
     void kill_all();
     /// Whether a node was killed in that time.
     bool was_killed(Nanos from, Nanos until) const { return kills_.lower_bound(from) != kills_.lower_bound(until); }
+    /// When start() last started a node.
+    Nanos started_at() const { return started_at_; }
     /// Kills the nodes. start() no longer starts them.
     void abandon();
 
@@ -57,6 +59,7 @@ class Site {
     std::set<std::size_t> frozen_;
     bool is_abandoned_ = false;
     std::set<Nanos> kills_;
+    Nanos started_at_{0};
 };
 
 }  // namespace penumbra::sim::rounds
