@@ -312,7 +312,10 @@ CommandResult World::command(const Words& words, Nanos patience) {
     const bool may_repair =
         words[0] == "run" || words[0] == "copy" || words[0] == "verify" || words[0] == "cleanup" || retries;
     for (auto& [partition, copy] : only_copies) {
-        if (may_repair && !is_dry_run) copy.whole_on.reset();
+        // An operator who fails over from the whole cluster chooses the other one's rows.
+        const bool leaves_copy = words[0] == "failover" && copy.whole_on == authority_of(*partition) &&
+                                 std::ranges::count(words, to_string(other(*copy.whole_on))) > 0;
+        if ((may_repair || leaves_copy) && !is_dry_run) copy.whole_on.reset();
     }
     if (words[0] == "cleanup") {
         for (const auto* partition : partitions_of(words.at(1))) ever_differed.insert(partition);
