@@ -117,10 +117,11 @@ void Excuses::review(Partition& partition) {
     const auto stored = world_.site(side).cluster().read(partition.select());
     const bool is_right = stored && !partition.mismatch(partition.select(), stored.value(), Nanos::max());
     // A rejected write can restore a row on the new primary if the failover has lost its DELETE.
-    const bool may_change = owner && retrying_.contains(owner->name);
+    const bool may_change = owner && retrying_.contains(owner->name) && world_.in_listed_gap.contains(&partition);
     if (do_values_tell && is_right && !may_change && (!is_proven || world_.is_right_on(other(side), partition))) {
         partition.is_excused = partition.needs_reset = false;
         world_.only_copies.erase(&partition);
+        world_.in_listed_gap.erase(&partition);
         world_.truncated_with_late_writes.erase(&partition);
         world_.history.note("it is right again", partition.name());
         world_.history.count("excuses ended");

@@ -294,6 +294,7 @@ bool World::excuse_writes_at_risk() {
             const bool has_table = table == partition->table().full_name() || table.find('.') == std::string::npos;
             if (!has_table || (!is_gap && !partition->has_key(key))) continue;
             excuse_gap(*partition, is_gap ? "listed_gap" : "listed_at_risk");
+            if (is_gap && features.has(Feature::small_quota)) in_listed_gap.insert(partition);
             // The survivor keeps a listed write that the lost cluster has refused. That row is no lost deletion.
             const auto copy = only_copies.find(partition);
             const auto refused = application.with_refused_writes.find(partition);

@@ -139,8 +139,10 @@ class World {
     std::vector<StrayRow> strays;
     std::map<Partition*, int> strays_on_suspects;      ///< another writer's row while the primary may have lost writes
     std::map<const Partition*, OnlyCopy> only_copies;  ///< see excuse_gap()
-    std::set<const Partition*> may_differ;             ///< since a fault, until both clusters are right again
-    std::set<const Partition*> ever_differed;          ///< so a repair or a new copy may have other timestamps
+    /// Excused partitions in a gap that a failover has listed, if the journal can exceed its quota.
+    std::set<const Partition*> in_listed_gap;
+    std::set<const Partition*> may_differ;     ///< since a fault, until both clusters are right again
+    std::set<const Partition*> ever_differed;  ///< so a repair or a new copy may have other timestamps
     std::set<const Partition*> ever_excused;
     std::set<const Partition*> truncated_with_late_writes;  ///< until its excuse ends
     std::set<const Partition*> copied_without_record;       ///< by a migration that a restored state had not begun
