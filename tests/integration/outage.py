@@ -115,7 +115,7 @@ class Site:
             ranges=1,
             later_on=(self.lost,),
         )
-        # The shadow gets the elements of a conditional write at a time from before Paxos, and no resync dates them again.
+        # The shadow gets a conditional write at a time from before Paxos, and no resync dates an equal list again.
         is_list_time = [(one["kind"], one["column"]) == ("writetime", "l") for one in found["shown"]]
         assert found["rows_compared"] > 0 and found["differences"] == sum(is_list_time), found["shown"]
 

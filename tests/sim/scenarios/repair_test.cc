@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 #include <gmock/gmock.h>
 
+#include "base/capacities.h"
 #include "sim/application/mutations.h"
 #include "sim/os/network.h"
 #include "sim/os/simulation.h"
