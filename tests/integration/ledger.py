@@ -194,6 +194,9 @@ class Ledger:
                     seen[abs(row.id)][row.c] = getattr(row, "l", None) or row.v
         return seen
 
+    def ids_of(self, script: str) -> list[int]:
+        return [key.id for key in self._keys if key.script == script]
+
     def _next_round(self) -> list[Key]:
         self._keys += [Key(number, script) for number, script in enumerate(SCRIPTS, len(self._keys) + 1)]
         return [key for key in self._keys if key.open]

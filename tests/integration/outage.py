@@ -116,7 +116,10 @@ class Site:
             later_on=(self.lost,),
         )
         # The shadow gets a conditional write at a time from before Paxos, and no resync dates an equal list again.
-        is_list_time = [(one["kind"], one["column"]) == ("writetime", "l") for one in found["shown"]]
+        keys = tuple(f" id={number}, c=1" for number in ledger.ids_of("conditional batch"))
+        is_list_time = [
+            (one["kind"], one["column"]) == ("writetime", "l") and one["key"].endswith(keys) for one in found["shown"]
+        ]
         assert found["rows_compared"] > 0 and found["differences"] == sum(is_list_time), found["shown"]
 
     def cli(self, *arguments: str) -> Any:

@@ -127,7 +127,8 @@ void Checkers::observe(Side side, const Change& change) {
     // A pending write that has expired gets a TTL of one second, so that it still replaces older values. A failover
     // serves no client until then.
     const auto* const owner = world_.owner_of(*partition);
-    const bool is_unread = change.is_fleeting && owner && !owner->is_served && owner->has_switched;
+    const bool is_unread = change.is_fleeting && owner && owner->has_switched &&
+                           served_epochs_[owner->name] != owner->epoch && !owner->is_served;
     if (!partition->is_excused && !is_unread) damages_.push_back({partition, side, text});
     if (const auto copy = world_.only_copies.find(partition);
         copy != world_.only_copies.end() && copy->second.whole_on == side && !change.is_fleeting) {
@@ -149,6 +150,9 @@ void Checkers::check() {
     background_.check();
     excuses_.review();
     previous_view_ = world_.view;
+    for (const auto& migration : world_.view.migrations) {
+        if (migration.is_served) served_epochs_[migration.name] = migration.epoch;
+    }
 }
 
 void Checkers::check_processes() {

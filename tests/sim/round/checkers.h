@@ -44,6 +44,7 @@ class Checkers {
     Excuses excuses_;
     BackgroundChecker background_;
     View previous_view_;
+    std::map<std::string, std::uint64_t> served_epochs_;  ///< the last one in which each migration was served
     std::vector<Damage> damages_;
     std::map<const Partition*, Nanos> written_at_;  ///< of the last background write that changed it
 };

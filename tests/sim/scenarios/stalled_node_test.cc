@@ -290,23 +290,15 @@ TEST(StalledNode, ALinkThatReturnsDeliversNoWriteOfAClosedConnection) {
     });
 }
 
-/// The source answers reads with `words` too late for a while. `change` runs in that time.
-void change_during_stall(Scenario& scenario, const std::string& words, const std::function<void()>& change) {
-    auto& source = scenario.world().site(Side::source).cluster();
-    source.delay_reads_with(words, Seconds(15));
-    change();
-    std::this_thread::sleep_for(Seconds(5));
-    source.delay_reads_with("", Nanos(0));
-    std::this_thread::sleep_for(Seconds(15));
-}
-
 TEST(StalledNode, ANewNodeIsFoundAfterAReadOfThePeersHasTimedOut) {
     play_on_replicas(Phase::source_only, {"spare_nodes"}, [](Scenario& scenario) {
-        change_during_stall(scenario, "system.peers", [&] {
-            auto& site = scenario.world().site(Side::source);
-            site.cluster().join(3, Streaming::yes);
-            site.start();
-        });
+        auto& site = scenario.world().site(Side::source);
+        site.cluster().delay_reads_with("system.peers", Seconds(15));
+        site.cluster().join(3, Streaming::yes);
+        site.start();
+        std::this_thread::sleep_for(Seconds(5));  // The proxy gets the event, and begins its read.
+        site.cluster().delay_reads_with("", Nanos(0));
+        std::this_thread::sleep_for(Seconds(15));  // That read times out, and the next one succeeds.
         EXPECT_EQ(scenario.get("/v1/status").at_pointer("/clusters/source/nodes"), 4);
     });
 }
