@@ -115,11 +115,12 @@ void restart_damaged(World& world, Side side, Nanos stopped_at) {
             // lacks. That resync must save what it replaces.
             const bool is_explained = world.features.has(Feature::skewed_clocks) && owner->pending > 0 &&
                                       partition->was_deleted_since(stopped_at - Seconds(1));
-            // The same holds for a token range, which stands for any write while the journal is full, and for an entry
-            // that does not fit into memory.
+            // The same holds for a token range, which stands for any write while the journal is full.
             const bool may_be_range = owner->pending >= capacities().pending_entries ||
                                       (world.features.has(Feature::small_quota) && owner->pending > 0);
-            if (is_explained || may_be_range || owner->pending > capacities().pending_window) continue;
+            // It also holds for a spilled entry. A small window can overflow at any time until the verify has ended.
+            const bool may_spill = capacities().pending_window < Capacities().pending_window;
+            if (is_explained || may_be_range || may_spill) continue;
             const bool is_in_doubt = (owner->sync == "unknown" && !owner->is_primary_suspect) ||
                                      world.site(other(side)).was_killed(stopped_at, elapsed());
             if (!is_in_doubt || has_its_deletions(world, other(side), *partition))
