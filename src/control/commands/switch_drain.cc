@@ -51,7 +51,7 @@ SwitchDrain::SwitchDrain(const CoordinatorOptions& options, const Surroundings& 
       scope_(scope),
       move_(move),
       force_(force),
-      began_(Shard::here().clock().wall_micros()),
+      overdue_(Shard::here().clock().wall_micros()),
       rejected_before_(rejected()),
       patience_(Deadline::in(Shard::here().clock(),
                              force ? std::min(options.hold_timeout, options.drain_patience) : options.drain_patience)),
@@ -67,7 +67,8 @@ bool SwitchDrain::has_pending_from(WallMicros time) const {
 }
 
 Task<void> SwitchDrain::await_pending() {
-    const auto has_caught_up = [this, mark = Shard::here().clock().wall_micros()] { return !has_pending_from(mark); };
+    const auto mark = Shard::here().clock().wall_micros();
+    const auto has_caught_up = [this, mark] { return !has_pending_from(mark); };
     const auto& changed = surroundings_.owed.changed();
     if (move_.changes_primary() && !force_ && mode_.slow_writes == proxy::SlowWrites::await) {
         const auto& clock = Shard::here().clock();
@@ -77,6 +78,7 @@ Task<void> SwitchDrain::await_pending() {
         // A repair requires a moment without a write to its row, and a hot row may always have a slow one.
         if (!INJECT("control.switch_awaits_quiet_row")) mode_.slow_writes = proxy::SlowWrites::time_out;
         patience_.at = std::max(patience_.at, clock.now() + options_.drain_patience);
+        if (!INJECT("control.switch_insists_on_later_write")) overdue_ = mark;
         co_await surroundings_.data_plane.set_catch_up(scope_, mode_);
     }
     co_await changed.wait_until(patience_, has_caught_up, &stop_);
@@ -198,7 +200,7 @@ Task<void> SwitchDrain::catch_up() {
         if (appended.value() <= kFewLateRows) break;
     }
     // Its resync may only lack a moment without writes to its row, so it gets one short hold.
-    is_stuck_ = !force_ && has_pending_from(began_);
+    is_stuck_ = !force_ && has_pending_from(overdue_);
     if (is_stuck_) attempt_ = kPatientAttempts + 1;
 }
 

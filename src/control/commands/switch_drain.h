@@ -19,8 +19,8 @@ class SwitchDrain {
     SwitchDrain(const CoordinatorOptions& options, const Surroundings& surroundings, StopSignal& stop,
                 routing::ScopeId scope, Move move, bool force);
 
-    /// Waits for the writes that are in flight or pending, in rounds that get shorter. If a write from before the
-    /// command stays pending, the next attempt is the last.
+    /// Waits for the writes that are in flight or pending, in rounds that get shorter. If a write outlasts the whole
+    /// patience, the next attempt is the last.
     Task<void> catch_up();
     /// Holds the scope. On failure nothing is held.
     Task<Status> hold(Deadline by);
@@ -54,7 +54,7 @@ class SwitchDrain {
     const routing::ScopeId scope_;
     const Move move_;
     const bool force_;
-    const WallMicros began_;
+    WallMicros overdue_;  ///< A write that was pending at this time has had the whole patience.
     const std::uint64_t rejected_before_;
     Deadline patience_;
     int attempt_;
