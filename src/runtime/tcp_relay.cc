@@ -1,8 +1,5 @@
 #include "runtime/tcp_relay.h"
 
-#include <sys/socket.h>
-#include <unistd.h>
-
 #include "runtime/stream.h"
 
 namespace penumbra {
@@ -58,9 +55,7 @@ Task<void> TcpRelay::relay(int accepted, Endpoint peer) {
     const auto connected = co_await connect(to_, Deadline::in(Shard::here().clock(), kConnectTimeout));
     if (!connected) {
         // A reset, because the Python driver waits for its connect timeout after an orderly close.
-        const linger reset{.l_onoff = 1, .l_linger = 0};
-        ::setsockopt(accepted, SOL_SOCKET, SO_LINGER, &reset, sizeof reset);
-        ::close(accepted);
+        Stream(accepted, peer).reset();
         co_return;
     }
     const OneShot<Unit> closed;

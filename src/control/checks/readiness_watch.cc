@@ -13,6 +13,7 @@
 #include "control/readiness/readiness.h"
 #include "control/readiness/verdict.h"
 #include "routing/own_tables.h"
+#include "sync/rows/schema_check.h"
 
 namespace penumbra::control {
 
@@ -255,8 +256,7 @@ GateResult ReadinessWatch::schema_gate(const ScopeGroup& group) const {
                       std::back_inserter(problems));
     for (const auto& difference : group.differences)
         problems.push_back(fmt::format("on the {}, {}", routing::to_string(group.shadow), difference));
-    return gate_with(MoveGate::schemas_agree, std::move(problems),
-                     "`penumbra schema copy` adds what is missing, and lists what is left to do by hand", {});
+    return gate_with(MoveGate::schemas_agree, std::move(problems), std::string(sync::kSchemaRemedy), {});
 }
 
 /// A switch restores these first, and a failover cannot wait for that.

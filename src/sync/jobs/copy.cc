@@ -202,9 +202,8 @@ Task<Result<Report>> Copy::run(StopSignal& stop) {
     const auto problems =
         check_schema(*pair_.from.schema(), *pair_.to.schema(), pair_.scope, pair_.tenant_column, Derived::ignored);
     if (!problems.empty())
-        co_return fail(Errc::conflict, fmt::format("the schemas differ: {}. `penumbra schema copy` adds what is "
-                                                   "missing, and lists what is left to do by hand",
-                                                   fmt::join(problems, "; ")));
+        co_return fail(Errc::conflict,
+                       fmt::format("the schemas differ: {}. {}", fmt::join(problems, "; "), kSchemaRemedy));
 
     // Requests that began before the scope was shadowed have ended when it says so; what they wrote we then read.
     auto settling = work.settle();

@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "cql/schema/schema.h"
@@ -32,5 +33,8 @@ std::vector<SchemaProblem> schema_problems(const cql::Schema& from, const cql::S
 /// Their texts.
 std::vector<std::string> check_schema(const cql::Schema& from, const cql::Schema& to, const routing::Scope& scope,
                                       const routing::TenantColumns& tenant_column, Derived derived = Derived::required);
+
+constexpr std::string_view kSchemaRemedy =
+    "`penumbra schema copy` adds what is missing, and lists what is left to do by hand";
 
 }  // namespace penumbra::sync
