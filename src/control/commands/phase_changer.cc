@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "base/inject.h"
 #include "control/checks/schema_notes.h"
 
 namespace penumbra::control {
@@ -194,12 +195,14 @@ Task<ChangeReport> PhaseChanger::try_change(ChangeOrder order, Lacks* lacks) {
         }
         entry.gates = report.gates;
         const bool can_verify = lacks && facts.source_problem.empty() && !order.dry_run && !order.force;
-        if (can_verify && awaits_repair(move, migration, facts, report.gates)) {
+        // A doubt may have come while the facts were gathered.
+        const auto* const latest = INJECT("control.await_only_earlier_doubts") ? &migration : book_.find(migration.id);
+        const bool needs_repair = latest && awaits_repair(move, *latest, facts, report.gates);
+        if (can_verify && needs_repair) {
             *lacks = facts.running ? Lacks::end_of_job : Lacks::repair;
             co_return report;
         }
-        if (order.dry_run && awaits_repair(move, migration, facts, report.gates))
-            announce_repair(report.gates, migration);
+        if (order.dry_run && needs_repair) announce_repair(report.gates, *latest);
         if (move.to == Phase::target_only) {
             if (can_verify && all_passed(report.gates) && !is_freshly_compared(migration, entry.at)) {
                 *lacks = Lacks::verify;
