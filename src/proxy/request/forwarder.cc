@@ -26,6 +26,8 @@ FleetRoute route_in_fleet(ShardServices& shard, const ClientRequest& request, co
     const bool is_closed = request.traits.needs_screening && !part.leads && !closed_rows_refusal(request).empty();
     if (!is_closed &&
         fleet::holds(fleet::Rule::scope_stands_still, !part.is_for_leader(request.phase, request.scopes))) {
+        if (!part.leads && !request.client->is_forwarding() && may_be_below_stray(shard, request, now)) [[unlikely]]
+            return {To::leader};
         // No phase follows target_only, so a proxy that is cut off still has the right route.
         if (request.phase == routing::Phase::target_only || standing.is_member(now)) return {To::here};
         return {To::next_proxy, "this proxy is cut off from its fleet"};

@@ -4,6 +4,7 @@
 
 #include <boost/container_hash/hash.hpp>
 
+#include "base/inject.h"
 #include "fleet/rules.h"
 #include "proxy/request/request_reports.h"
 #include "proxy/request/request_rules.h"
@@ -97,6 +98,18 @@ bool may_serve_shared(ShardServices& shard, const ClientRequest& request, Steady
     bool was_shown = true;
     for_each_sighting(request, [&](std::uint64_t key) { was_shown &= share.was_shown(key, Shard::here().now()); });
     return was_shown;
+}
+
+bool may_be_below_stray(ShardServices& shard, const ClientRequest& request, SteadyTime lease_now) {
+    const auto now = shard.stats().recent_wall_micros;
+    const auto earliest = now - sync::TimestampFloors::kMostSkew;
+    const auto latest = std::min({shard.epoch_began(), shard.share().floor(), now - ClientClocks::kTolerance});
+    if (latest <= earliest || !request.is_write() || !shard.share().holds(lease_now)) [[likely]]
+        return false;
+    return std::ranges::any_of(request.pieces, [&](const Piece& piece) {
+        const auto oldest = oldest_timestamp(*piece.plan, piece.values, request.parameters.timestamp);
+        return oldest > earliest && oldest <= latest && !INJECT("proxy.follower_writes_below_stray");
+    });
 }
 
 void note_shown(ShardServices& shard, const ClientRequest& request) {

@@ -46,6 +46,7 @@ ShardServices::ShardServices(ProxyContext& context, routing::RouterPtr router)
 }
 
 void ShardServices::set_router(routing::RouterPtr router) {
+    if (router_ && router->epoch() != router_->epoch()) epoch_began_ = Shard::here().clock().wall_micros();
     router_ = std::move(router);
     schemas_ = {context_.clusters[0]->schema(), context_.clusters[1]->schema()};
 }

@@ -72,6 +72,8 @@ class ShardServices {
     // Routes and schema.
     const routing::RouterPtr& router() const { return router_; }
     void set_router(routing::RouterPtr router);
+    /// The wall time at which this shard got its routes' epoch, or 0 if it has had no other.
+    std::int64_t epoch_began() const { return epoch_began_; }
     /// That cluster's own schema, or null. It is as old as the router, which follows each load, and takes no lock.
     const cql::SchemaPtr& schema_of(routing::Side side) const { return schemas_[static_cast<std::size_t>(side)]; }
     /// The cluster that answers when no table decides.
@@ -142,6 +144,7 @@ class ShardServices {
     Log log_{"proxy"};
     ThrottledLog throttled_log_{log_};
     routing::RouterPtr router_;
+    std::int64_t epoch_began_ = 0;
     std::array<cql::SchemaPtr, 2> schemas_;
     schema::DefaultTtlChanges default_ttl_changes_{*context_.owed_schema};
     storage::WriteRing* const write_ring_;
