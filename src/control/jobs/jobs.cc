@@ -96,7 +96,7 @@ sync::Extent tables_of(const sync::Extent& sample) {
 }
 
 /// What the end of a job means for its migration. Nothing for a cleanup, and for a clean sample.
-std::optional<Event> event_of(const JobRecord& record, const sync::Checkpoint* checkpoint, sync::Extent rejected,
+std::optional<Event> event_of(const JobRecord& record, const sync::Checkpoint* checkpoint, const sync::Extent& rejected,
                               bool precedes_statements) {
     const auto& report = record.report;
     const bool is_done = record.state == JobState::done;
@@ -121,21 +121,22 @@ std::optional<Event> event_of(const JobRecord& record, const sync::Checkpoint* c
     std::map<sync::Extent::TableName, std::uint64_t> table_rows;
     for (const auto& [name, table] : checkpoint ? checkpoint->tables() : sync::Checkpoint::Tables())
         table_rows[name] = table.rows;
-    return event::VerifyEnded{.state = state,
-                              .rows = report.rows,
-                              .differences = left,
-                              .error = std::move(error),
-                              .repaired = record.repair,
-                              .newer_on_shadow = report.newer_on_shadow,
-                              .skips_shadow_table = report.skips_shadow_table,
-                              .refusal = refusal_of(report),
-                              .unequal = report.unequal,
-                              .table_rows = std::move(table_rows),
-                              .divergence = report.divergence,
-                              .rejected = std::move(rejected),
-                              .schema_only = report.schema_only,
-                              .unnamed = report.unnamed,
-                              .precedes_statements = precedes_statements};
+    return event::VerifyEnded{
+        .state = state,
+        .rows = report.rows,
+        .differences = left,
+        .error = std::move(error),
+        .repaired = record.repair,
+        .newer_on_shadow = report.newer_on_shadow,
+        .skips_shadow_table = report.skips_shadow_table,
+        .refusal = refusal_of(report),
+        .unequal = report.unequal,
+        .table_rows = std::move(table_rows),
+        .divergence = report.divergence,
+        .explained = INJECT("control.blame_pending_witness") ? rejected : rejected | report.undecided,
+        .schema_only = report.schema_only,
+        .unnamed = report.unnamed,
+        .precedes_statements = precedes_statements};
 }
 
 }  // namespace

@@ -39,10 +39,10 @@ bool has_whole_table(const Extent& rows) {
     return rows.is_all() || std::ranges::any_of(rows.tables(), is_whole);
 }
 
-/// Whether a cluster may lack writes from before its witnesses. A witness with a rejected write shows nothing, so
-/// another one must be equal.
-bool may_have_older_files(const Extent& witnesses, const Extent& unequal, const Extent& rejected) {
-    return !((witnesses & unequal) - rejected).empty() || (witnesses - unequal).empty() ||
+/// Whether a cluster may lack writes from before its witnesses. A witness whose difference is `explained` shows
+/// nothing, so another one must be equal.
+bool may_have_older_files(const Extent& witnesses, const Extent& unequal, const Extent& explained) {
+    return !((witnesses & unequal) - explained).empty() || (witnesses - unequal).empty() ||
            INJECT("control.blame_rejected_witness");
 }
 
@@ -370,7 +370,7 @@ class Transition {
             if (!one.precedes_verify && !INJECT("control.prove_later_doubt")) return;
             // A difference of the schemas says nothing about a cluster's files.
             const auto differing = one.is_sample ? unequal - job.schema_only : unequal;
-            const bool lacks_older_writes = one.is_sample && may_have_older_files(one.rows, differing, job.rejected);
+            const bool lacks_older_writes = one.is_sample && may_have_older_files(one.rows, differing, job.explained);
             one.rows = one.cause == Cause::unexplained ? Extent() : one.rows & differing;
             if (one.rows.empty()) return;
             // The difference may be older than the write in flight. The primary's loss would explain that.

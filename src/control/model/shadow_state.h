@@ -81,7 +81,7 @@ struct VerifyEnded {
     sync::Extent unequal = sync::Extent::all();  ///< has every row that it left different
     std::map<sync::Extent::TableName, std::uint64_t> table_rows = {};  ///< that it found equal
     sync::Divergence divergence = {};
-    sync::Extent rejected = {};     ///< A write that the shadow has rejected explains a difference in these rows.
+    sync::Extent explained = {};    ///< A rejected or pending write explains a difference in these rows.
     sync::Extent schema_only = {};  ///< see sync::Report
     sync::Extent unnamed = {};      ///< the same
     /// It began while statements were spilled. Those of a suspect primary may wait for its end.

@@ -202,7 +202,9 @@ Task<Result<Report>> Verify::run(StopSignal& stop) {
         work, options_.scan, Reads::both, [this](SplitRun* run) { return verify_split(run); }, &meter_);
     AWAIT_OK(scan.run(std::move(shapes)));
     const auto& read = options_.scan.rows;
-    const auto unequal = Extent(std::move(unequal_)) | (shows_loss_ ? Extent(std::move(undecided_)) : Extent());
+    const Extent differing(std::move(unequal_));
+    if (shows_loss_) work.report.undecided = Extent(std::move(undecided_)) - differing;
+    const auto unequal = differing | work.report.undecided;
     work.report.unequal = work.report.unread > 0 ? read : read & (unequal | of_schemas);
     work.report.unnamed = Extent(std::move(unnamed_)) - work.report.unequal;
     if (work.report.unread == 0) work.report.schema_only = (read & of_schemas & Extent(std::move(compared))) - unequal;

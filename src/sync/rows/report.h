@@ -100,6 +100,7 @@ struct Report {
     std::vector<Difference> samples;                            ///< the first of the differences
     Extent unequal;      ///< of a whole verify: has every row that it has not found or made equal; add() leaves it
     Extent schema_only;  ///< the part of `unequal` that it has read equal, in tables whose schemas differ
+    Extent undecided;    ///< the part of `unequal` whose differences a pending write or an expiry may explain
     /// Rows of a suspect primary, outside `unequal`, whose differences only entries outside memory can explain.
     Extent unnamed;
 

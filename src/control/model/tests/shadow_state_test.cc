@@ -440,7 +440,7 @@ TEST(ShadowState, ARejectedWriteExplainsItsWitnessIfAnotherOneIsEqual) {
                                      .differences = 1,
                                      .repaired = true,
                                      .unequal = unequal,
-                                     .rejected = rejected},
+                                     .explained = rejected},
                   51);
             EXPECT_FALSE(migration.sync.has_differences());
             EXPECT_TRUE(health_of(migration, {}).starts_next_job);
