@@ -232,11 +232,13 @@ void Session::write_batch(Partition& first, Dice& dice) {
     if (&second == &first || !is_writable(application_, second) || second.is_vague() ||
         second.table().columns == Columns::counters)
         return;
-    std::string text = dice.percent(50) ? "BEGIN BATCH " : "BEGIN UNLOGGED BATCH ";
+    const bool is_logged = dice.percent(50);
+    std::string text = is_logged ? "BEGIN BATCH " : "BEGIN UNLOGGED BATCH ";
     std::vector<std::string> values;
     std::vector<std::pair<Partition*, Mutation>> writes;
     for (auto* partition : {&first, &second}) {
         writes.emplace_back(partition, draw_simple_mutation(partition->table(), dice));
+        writes.back().second.is_in_logged_batch = is_logged;
         text += writes.back().second.text + "; ";
         values.insert(values.end(), partition->key().begin(), partition->key().end());
     }

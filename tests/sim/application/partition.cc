@@ -33,6 +33,21 @@ ResultSet required(Result<ResultSet> result, const std::string& statement) {
     return std::move(result).value();
 }
 
+bool writes_list(const Mutation& mutation) {
+    return mutation.row && mutation.text.find("events") != std::string::npos;
+}
+
+/// Sorts the elements of the list in a printed row.
+std::string with_sorted_list(std::string row) {
+    const auto open = row.find('[');
+    if (open == std::string::npos) return row;
+    const auto size = row.find(']') - open - 1;
+    std::vector<std::string> elements;
+    boost::split(elements, row.substr(open + 1, size), boost::is_any_of(", "), boost::token_compress_on);
+    std::ranges::sort(elements);
+    return row.replace(open + 1, size, boost::join(elements, ", "));
+}
+
 }  // namespace
 
 ResultSet run_on_model(Database& database, const std::string& statement, std::optional<std::int64_t> timestamp) {
@@ -93,6 +108,7 @@ void Partition::begin(Mutation mutation) {
         write.is_overtaken = *change.timestamp < newest_timestamp_;
         newest_timestamp_ = std::max(newest_timestamp_, *change.timestamp);
     }
+    if (writes_list(change) && batched_lists_.contains(*change.row)) unordered_lists_.insert(*change.row);
     if (change.blurs_marker) blurred_rows_.insert(change.row.value());
     if (change.blurs_marker) ever_blurred_rows_.insert(change.row.value());
     write_ = std::move(write);
@@ -117,6 +133,7 @@ void Partition::end(Outcome outcome) {
             {change.row.value(), write.began + *change.ttl - kExpiresEarly, elapsed() + *change.ttl + late});
     }
     if (outcome == Outcome::unknown) {
+        if (change.is_in_logged_batch && writes_list(change)) batched_lists_.insert(*change.row);
         states_.insert(states_.end(), write.states.begin(), write.states.end());
         return;
     }
@@ -181,7 +198,8 @@ std::vector<std::string> Partition::comparable_rows(const ResultSet& result, con
         const auto id = int_of(result, row, "id");
         const bool has_no_cells = static_cast<std::size_t>(values) == key_.size() + 1;
         const bool is_optional = id && (expiring.contains(*id) || (has_no_cells && blurred_rows_.contains(*id)));
-        if (!is_optional) rows.push_back(result.print(row));
+        if (is_optional) continue;
+        rows.push_back(id && unordered_lists_.contains(*id) ? with_sorted_list(result.print(row)) : result.print(row));
     }
     return rows;
 }

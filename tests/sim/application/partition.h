@@ -23,6 +23,7 @@ struct Mutation {
     bool is_backdated = false;  ///< has a timestamp from before the round
     bool is_postdated = false;  ///< has a timestamp from after the round
     bool is_invisible = false;  ///< leaves a tombstone or a row marker in the future, whose timestamp no read shows
+    bool is_in_logged_batch = false;
     std::optional<std::int64_t> timestamp = {};  ///< of the request, if its client's clock is skewed
 };
 
@@ -122,6 +123,8 @@ class Partition {
     std::vector<Expiry> expiries_;
     std::set<int> blurred_rows_;  ///< may or may not exist while they have no cells
     std::set<int> ever_blurred_rows_;
+    std::set<int> batched_lists_;    ///< The replay of a failed batch may add to the list of these rows.
+    std::set<int> unordered_lists_;  ///< Another write to that list has followed, so either may get there first.
 };
 
 /// The value of an int column of a row. Empty if it is null.
