@@ -297,7 +297,7 @@ void Cluster::repair() {
 
 void Cluster::purge() {
     state_->replication.apply_due();
-    if (state_->replication.pending() == 0) state_->replication.forget_accepted();
+    state_->replication.forget_committed();
     for (auto& node : state_->nodes) node.replica.purge(state_->catalog, options().clock->wall_micros() / 1'000'000);
 }
 

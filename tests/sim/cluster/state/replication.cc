@@ -105,6 +105,13 @@ void Replication::finish_paxos(const Table& table, const PartitionKey& key, cons
     for (const auto node : quorum) apply(*accepted.mapped(), node, cluster_.now());
 }
 
+void Replication::forget_committed() {
+    std::erase_if(accepted_, [this](const auto& accepted) {
+        const auto is_its = [&accepted](const auto& delivery) { return delivery.second.write == accepted.second; };
+        return std::ranges::none_of(deliveries_, is_its);
+    });
+}
+
 void Replication::apply(Write& write, std::size_t node, SteadyTime at) {
     auto& [planned, key, update] = write.mutation;
     const auto table = cluster_.catalog.table(planned->keyspace, planned->name);

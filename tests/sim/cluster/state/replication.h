@@ -69,7 +69,7 @@ class Replication {
     void accept(const WritePtr& write);
     void finish_paxos(const Table& table, const PartitionKey& key, const std::vector<std::size_t>& quorum);
     /// Cassandra commits a write again only on a replica that missed it, so one that is committed cannot undo a purge.
-    void forget_accepted() { accepted_.clear(); }
+    void forget_committed();
 
     /// Merges `newest` into the replicas that lack some of it.
     void repair(const Table& table, const PartitionKey& key, const Partition& newest,
