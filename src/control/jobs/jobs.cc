@@ -435,6 +435,11 @@ Task<Status> Jobs::prepare(RunningPtr job, MoverOrder* order) {
     const auto has_older_writes = [&] {
         const auto* migration = book_.find(scope);
         if (!migration || !migration->sync.is_in_doubt()) return false;
+        // So can a logged batch of both primaries, if the DELETE came before the shadowing. No migration owns it.
+        if (owed_.has_unsent(routing::Side::target, routing::kDefaultScope, std::nullopt,
+                             migration->shadow_since.value_or(0)) &&
+            !INJECT("control.verify_before_older_batch"))
+            return true;
         const auto shadow = routing::other(routing::primary_of(migration->phase));
         // The resyncs of a suspect primary wait for this verify.
         if (migration->sync.is_primary_suspect() && !migration->sync.is_partial)
