@@ -6,6 +6,7 @@
 
 #include "base/inject.h"
 #include "control/model/lifetimes.h"
+#include "control/model/workflow.h"
 #include "sync/pending/at_risk_log.h"
 
 namespace penumbra::control {
@@ -65,6 +66,9 @@ HealthFacts HealthMonitor::facts_of(const Migration& migration) const {
             facts.lost_ttls = std::max<std::uint64_t>(with_.owed.lost_ttls(migration.id), 1);
         facts.overdue_expiry = overdue_expiry(migration, with_.evidence, facts.now);
         if (with_.readiness) facts.takeover = takeover_of(migration, takeovers_.last(migration.id));
+        if (facts.takeover && !with_.cluster(routing::primary_of(migration.phase)).schema() &&
+            !INJECT("control.restart_forgets_missing_column"))
+            facts.last_schema_difference = facts.takeover->detail_of(to_string(MoveGate::schemas_agree));
     }
     facts.is_failing_over = replay_.is_failing_over(migration.id);
     if (with_.evidence.at_risk) facts.at_risk_listed = with_.evidence.at_risk->count(migration.id);

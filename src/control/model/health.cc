@@ -156,6 +156,8 @@ void Assessment::assess_shadow() {
         health_.unknown_reason = "the running verify has found differences";
     } else if (!facts_.missing_table.empty()) {
         health_.unknown_reason = fmt::format("the {} lacks {}", routing::to_string(shadow_), facts_.missing_table);
+    } else if (!facts_.last_schema_difference.empty()) {
+        health_.unknown_reason = facts_.last_schema_difference;
     }
     health_.is_whole = health_.unknown_reason.empty();
     if (health_.is_whole && health_.is_primary_suspect) {

@@ -48,7 +48,9 @@ struct HealthFacts {
     std::uint64_t lost_ttls = 0;        ///< see sync::KeyOnlyEnds::lost()
     std::string overdue_expiry = {};    ///< see control::overdue_expiry()
     TakeoverPtr takeover = nullptr;     ///< see takeover_of()
-    bool schema_refuses_copy = false;   ///< the copy has failed, and the schemas differ
+    /// What closed `schemas_agree` last, if this process has not loaded the primary's schema.
+    std::string last_schema_difference = {};
+    bool schema_refuses_copy = false;  ///< the copy has failed, and the schemas differ
 };
 
 /// A job that a migration requires to be proven whole.

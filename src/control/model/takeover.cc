@@ -1,5 +1,7 @@
 #include "control/model/takeover.h"
 
+#include <algorithm>
+
 #include <fmt/format.h>
 
 #include "base/enum_names.h"
@@ -13,6 +15,11 @@ std::string Takeover::gates() const {
     std::string text;
     for (const auto& one : obstacles) text += (text.empty() ? "" : ", ") + one.gate;
     return text;
+}
+
+std::string Takeover::detail_of(std::string_view gate) const {
+    const auto found = std::ranges::find(obstacles, gate, &Obstacle::gate);
+    return found == obstacles.end() ? std::string() : fmt::format("{}: {}", gate, found->detail);
 }
 
 std::string Takeover::details() const {

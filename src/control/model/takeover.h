@@ -33,6 +33,8 @@ struct Takeover {
     std::string gates() const;
     /// Each gate with its detail. It may name a row's key, so it must not be logged.
     std::string details() const;
+    /// The same for one gate. Empty if it is open.
+    std::string detail_of(std::string_view gate) const;
     auto operator<=>(const Takeover&) const = default;
 };
 using TakeoverPtr = std::shared_ptr<const Takeover>;
