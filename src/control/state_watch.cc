@@ -64,7 +64,8 @@ void StateWatch::see_proof(const Migration& migration) {
 void StateWatch::see_losses(const Migration& migration) {
     const auto& sync = migration.sync;
     sync::LossGuard::Limits limits{.is_partial = sync.is_partial,
-                                   .in_flight = sync.doubts.rows({Doubt::Cause::in_flight})};
+                                   .in_flight = sync.doubts.rows({Doubt::Cause::in_flight}),
+                                   .lost_on_shadow = sync.doubts.rows({Doubt::Cause::shadow_lost})};
     if (sync.is_primary_suspect()) limits.of_rows = std::bind_front(limit_of, sync.doubts);
     surroundings_.evidence.losses->set_limits(migration.id, std::move(limits));
 }

@@ -52,6 +52,15 @@ bool LossGuard::holds_back(routing::ScopeId scope, const Extent::TableName& tabl
            found->second.of_rows(table, token) < Treatment::overwrite;
 }
 
+bool LossGuard::may_have_lost(routing::Side shadow, routing::ScopeId scope, const Extent::TableName& table,
+                              cql::Token token) const {
+    // In this order, because the limits are set before a check ends.
+    if (!is_checked(shadow, table.first, TokenRange::of(token))) return true;
+    const std::lock_guard lock(mutex_);
+    const auto found = limits_.find(scope);
+    return found != limits_.end() && found->second.lost_on_shadow.contains(table, token);
+}
+
 bool LossGuard::was_interrupted(routing::ScopeId scope, const Extent::TableName& table, cql::Token token) const {
     const std::lock_guard lock(mutex_);
     const auto found = limits_.find(scope);
@@ -62,7 +71,7 @@ bool LossGuard::was_interrupted(routing::ScopeId scope, const Extent::TableName&
 
 void LossGuard::set_limits(routing::ScopeId scope, Limits limits) {
     const std::lock_guard lock(mutex_);
-    if (limits.of_rows || !limits.in_flight.empty()) {
+    if (limits.of_rows || !limits.in_flight.empty() || !limits.lost_on_shadow.empty()) {
         limits_[scope] = std::move(limits);
     } else if (limits_.erase(scope) == 0) {
         return;

@@ -42,12 +42,16 @@ class LossGuard {
 
     /// Whether this partition is one of those that a dead process was writing. False if it is unknown which they are.
     bool was_interrupted(routing::ScopeId scope, const Extent::TableName& table, cql::Token token) const;
+    /// Whether `shadow` may have lost writes of this partition in a restart.
+    bool may_have_lost(routing::Side shadow, routing::ScopeId scope, const Extent::TableName& table,
+                       cql::Token token) const;
 
     struct Limits {
         TreatmentOf of_rows = {};  ///< empty if the primary is not suspect
         /// No verify can compare such a shadow and no failover can use it, so its resyncs go on.
         bool is_partial = false;
         Extent in_flight = {};  ///< an unacknowledged write of these rows may be on only one cluster
+        Extent lost_on_shadow = {};
     };
     void set_limits(routing::ScopeId scope, Limits limits);
 

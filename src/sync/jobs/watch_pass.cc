@@ -462,11 +462,15 @@ Task<Status> WatchPass::take_ends(ShapePtr shape, Work* work, routing::Side on, 
     auto& record = *options_.evidence.key_only_rows;
     auto& observations = *options_.evidence.observations;
     const auto is_guess = [&](const RowKey& key) { return record.guess_of(id, *shape, key).has_value(); };
+    const auto may_have_lost_delete = [&](const RowKey& key) {
+        return on != work->pair.primary && !INJECT("sync.take_lost_delete_for_ttl") &&
+               options_.evidence.losses->may_have_lost(on, id, keyspace_and_table(*shape), key.token);
+    };
     // A DELETE that timed out, was rejected or was in flight at a crash may have reached only one cluster.
     const auto shows_ttl = [&](const RowKey& key) {
         const auto& has_follow_up = work->options.has_follow_up;
         return is_guess(key) && !had_rejected && !(has_follow_up && has_follow_up(resync_of(*shape, key))) &&
-               !may_have_crashed_write(scopes_, id, *shape, key);
+               !may_have_crashed_write(scopes_, id, *shape, key) && !may_have_lost_delete(key);
     };
     const bool has_removals = loses_cells(options_.evidence, keyspace_and_table(*shape));
     if (has_removals) {
