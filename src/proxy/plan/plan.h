@@ -228,7 +228,7 @@ void collect_routes(const Plan& plan, const cql::ValuesView& values, Phases& pha
 bool binds_server_time(const Plan& plan, const cql::ValuesView& values);
 
 /// The oldest timestamp at which the write's cells may be stored, given the one of its frame. Nothing if the proxy or a
-/// server chooses them all. Requires Router::has_cleanups().
+/// server chooses them all.
 std::optional<std::int64_t> oldest_timestamp(const Plan& plan, const cql::ValuesView& values,
                                              std::optional<std::int64_t> of_frame);
 
