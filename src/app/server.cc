@@ -88,13 +88,16 @@ Status Server::open_state() {
         TRY(fleet_, FleetNode::open(settings_, tls_, place_));
     } else {
         TRY(auto store, control::StateStore::open(place_));
-        TRY(member::dissolve_fleet(place_));
         store_.emplace(std::move(store));
         store_->when_lost([this](const Error& why) { control_.post([this, why] { end_without_state(why); }); });
     }
     note_start();
     TRY(write_keeper_, WriteKeeper::open(store_ ? &store_->directory() : nullptr, shards_.size(), clock_));
     evidence_.recent_writes = &write_keeper_->writes();
+    // From here on, stop() keeps the last writes of a start that fails.
+    if (store_) {
+        TRY(member::dissolve_fleet(place_));
+    }
     TRY(schema_ledger_, schema::SqliteSchemaLedger::open(directory_));
     const auto undo_bytes = std::min<std::uint64_t>(settings_.undo_quota().bytes, capacities().undo_bytes);
     TRY(undo_log_, sync::UndoLog::open(directory_, {undo_bytes, settings_.undo_retention(), &clock_}));

@@ -156,6 +156,10 @@ Result<Database::Transaction> Database::begin() {
     return Transaction(*this);
 }
 
+void Database::keep_log(bool keeps) {
+    sqlite3_db_config(db_.get(), SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, keeps ? 1 : 0, nullptr);
+}
+
 std::int64_t Database::changes() const {
     return sqlite3_changes64(db_.get());
 }

@@ -68,6 +68,8 @@ class Database {
     Result<Transaction> begin();
     /// Rows that the last statement inserted, updated or deleted.
     std::int64_t changes() const;
+    /// While set, closing the database leaves its write-ahead log, as a crash does.
+    void keep_log(bool keeps);
 
   private:
     explicit Database(sqlite3* db) : db_(db, close) {}

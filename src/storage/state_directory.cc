@@ -4,6 +4,7 @@
 #include <array>
 #include <cerrno>
 #include <fstream>
+#include <iterator>
 #include <random>
 #include <string>
 #include <system_error>
@@ -14,9 +15,14 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "storage/whole_file.h"
+
 namespace penumbra::storage {
 
 namespace {
+
+/// The words of this file are a deferred run, its previous run, and its stored runs.
+constexpr auto* kStartingName = "starting";
 
 Status sync_directory(const std::filesystem::path& path) {
     const int fd = ::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -59,7 +65,7 @@ Result<std::string> run_name(int lock, const std::filesystem::path& path) {
     return fmt::format("{:x}-{:x}-{}.{}", status.st_dev, status.st_ino, status.st_ctim.tv_sec, status.st_ctim.tv_nsec);
 }
 
-/// The lock file has the owner's process id. After skip_run(), a space and the inherited run follow.
+/// The lock file has the owner's process id.
 std::string lock_text(int lock) {
     std::array<char, 128> text{};
     const auto got = ::pread(lock, text.data(), text.size(), 0);
@@ -71,18 +77,12 @@ Status write_lock(int lock, const std::filesystem::path& path, std::string_view 
     return fail(system_error("write", path.string(), errno));
 }
 
-Result<std::string> last_run(int lock, const std::filesystem::path& path) {
-    TRY(auto run, run_name(lock, path));
-    const auto text = lock_text(lock);
-    const auto space = text.find(' ');
-    if (space == std::string::npos) return run;
-    auto inherited = text.substr(space + 1);
-    // A copy of the directory has that text in another file.
-    const auto inode_of = [](const std::string& name) {
-        const auto rest = without_device(name);
-        return rest.substr(0, rest.find('-'));
-    };
-    return inode_of(inherited) == inode_of(run) ? inherited : run;
+/// The last run that has begun, and then the stored runs that were deferred since.
+std::vector<std::string> runs_until(const std::string& last, const std::filesystem::path& directory) {
+    std::ifstream in(directory / kStartingName);
+    const std::vector<std::string> words(std::istream_iterator<std::string>(in), {});
+    if (words.size() < 2 || without_device(words.front()) != without_device(last)) return {last};
+    return {words.begin() + 1, words.end()};
 }
 
 }  // namespace
@@ -103,22 +103,44 @@ Result<std::unique_ptr<StateDirectory>> StateDirectory::open(const std::filesyst
     }
     std::unique_ptr<StateDirectory> made(new StateDirectory(directory, lock));
     if (::flock(lock, LOCK_EX | LOCK_NB) != 0) {
-        const auto text = lock_text(lock);
-        const auto pid = text.substr(0, text.find(' '));
+        const auto pid = lock_text(lock);
         return fail(
             Errc::conflict,
             fmt::format(
                 "state directory {} is in use by another penumbra{}. Stop it, or set --state to another directory",
                 directory.string(), pid.empty() ? "" : fmt::format(" (process {})", pid)));
     }
-    TRY(made->previous_run_, last_run(lock, path));
+    TRY(const auto last, run_name(lock, path));
+    const auto runs = runs_until(last, directory);
+    made->previous_run_ = runs.front();
+    made->stored_runs_.assign(runs.begin() + 1, runs.end());
     TRY(write_lock(lock, path, std::to_string(::getpid())));
     TRY(made->run_, run_name(lock, path));
     return made;
 }
 
-Status StateDirectory::skip_run() {
-    return write_lock(lock_, path_ / "lock", fmt::format("{} {}", ::getpid(), previous_run_));
+Status StateDirectory::defer_run() {
+    return write_whole(path_ / kStartingName,
+                       fmt::format("{} {} {}\n", run_, previous_run_, fmt::join(stored_runs_, " ")));
+}
+
+Status StateDirectory::defer_stored_run() {
+    constexpr std::size_t kMostRuns = 100;  // A forgotten one costs a full verify.
+    if (stored_runs_.size() >= kMostRuns) stored_runs_.erase(stored_runs_.begin());
+    stored_runs_.push_back(without_device(run_));
+    return defer_run();
+}
+
+Status StateDirectory::begin_run() {
+    const auto file = path_ / kStartingName;
+    std::error_code error;
+    const bool was_deferred = std::filesystem::remove(file, error);
+    if (error) return fail(system_error("remove", file.string(), error.value()));
+    return was_deferred ? sync_directory(path_) : ok();
+}
+
+bool StateDirectory::knows_writes_of(const std::string& stored_run) const {
+    return stored_run == without_device(previous_run_) || std::ranges::count(stored_runs_, stored_run) > 0;
 }
 
 Result<std::string> StateDirectory::id() const {

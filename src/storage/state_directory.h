@@ -3,6 +3,7 @@
 #include <filesystem>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "base/result.h"
 #include "storage/disk_room.h"
@@ -24,8 +25,14 @@ class StateDirectory {
     /// Names this process's tenure of the directory, and the one before. A copy of the directory has other names.
     const std::string& run() const { return run_; }
     const std::string& previous_run() const { return previous_run_; }
-    /// Lets the next process inherit previous_run(). Call it last, in a process that has changed nothing.
-    Status skip_run();
+    /// The next process inherits previous_run() if this one ends before begin_run(), even by a signal.
+    Status defer_run();
+    /// The same, for a process that is about to store run() in etcd as the name of the state's owner.
+    Status defer_stored_run();
+    /// Call it before this process changes what the last writes describe.
+    Status begin_run();
+    /// Whether the writes of previous_run() are the last ones, if the state's last owner had this name.
+    bool knows_writes_of(const std::string& stored_run) const;
     /// True if the state has had another owner since previous_run(), which thus does not know the last writes.
     bool is_outdated() const { return is_outdated_; }
     void mark_outdated() { is_outdated_ = true; }
@@ -37,6 +44,7 @@ class StateDirectory {
     int lock_;  // the open file; the kernel lets go of it when we die, however that happens
     DiskRoom room_;
     std::string run_, previous_run_;
+    std::vector<std::string> stored_runs_;  // deferred since previous_run(), without their devices
     bool is_outdated_ = false;
 };
 

@@ -23,6 +23,8 @@ class Backend {
     virtual Status write_when_possible(const RowChanges& changes) { return write(changes); }
     /// True if the previous owner did not close the store.
     virtual bool was_cut_off() const = 0;
+    /// While set, the next owner finds the store cut off even if this one closes it.
+    virtual void set_recovery_pending(bool is_pending) = 0;
     /// See StateStore::when_lost().
     virtual void when_lost(const std::function<void(const Error&)>& /*tell*/) {}
 };

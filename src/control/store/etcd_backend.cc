@@ -128,6 +128,11 @@ Status EtcdBackend::write_key(std::string_view below, const std::optional<std::s
     return owner_.commit({assign(keys_.key(below), value)});
 }
 
+void EtcdBackend::set_recovery_pending(bool is_pending) {
+    const std::lock_guard lock(mutex_);
+    is_recovery_pending_ = is_pending;
+}
+
 void EtcdBackend::when_lost(const std::function<void(const Error&)>& tell) {
     const std::lock_guard lock(mutex_);
     tell_lost_ = tell;
@@ -173,6 +178,7 @@ void EtcdBackend::maintain() {
         if (!closing.stop_requested()) tell(*why);
         return;
     }
+    if (is_recovery_pending_) return;
     auto released = flush();
     if (released) released = owner_.release();
     if (!released && !owner_.lost())

@@ -33,6 +33,7 @@ class EtcdBackend final : public Backend {
     Status write(const RowChanges& changes) override;
     Status write_when_possible(const RowChanges& changes) override;
     bool was_cut_off() const override { return owner_.was_cut_off(); }
+    void set_recovery_pending(bool is_pending) override;
     void when_lost(const std::function<void(const Error&)>& tell) override;
 
     const std::string& other_journal() const { return owner_.other_journal(); }
@@ -61,6 +62,7 @@ class EtcdBackend final : public Backend {
     EtcdOwner owner_;
     std::deque<RowChanges> queued_;  // rollbacks, and changes that wait for room
     std::function<void(const Error&)> tell_lost_;
+    bool is_recovery_pending_ = false;
 };
 
 }  // namespace penumbra::control

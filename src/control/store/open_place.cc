@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "base/inject.h"
+#include "base/log.h"
 #include "control/model/shadow_state.h"
 #include "control/store/etcd_backend.h"
 #include "control/store/record_rows.h"
@@ -121,25 +122,30 @@ Result<Inspected> inspect_place(const StatePlace& place, const storage::StateDir
     return seen;
 }
 
+/// A full disk must not prevent a start.
+void warn_unless_deferred(const Status& deferred) {
+    if (!deferred)
+        Log("state").warn("a failure of this start would cost a full verify", {kv("error", deferred.error())});
+}
+
 }  // namespace
 
 Result<OpenPlace> open_place(const StatePlace& place, storage::StateDirectory& directory, OpenFor purpose) {
     const bool leads = place.fleet_directory != nullptr;
-    auto inspected = inspect_place(place, directory, purpose);
-    if (!inspected) {
-        // A supervisor repeats the start until etcd is back. That start still needs the last writes of the last run.
-        if (place.etcd && !leads && !INJECT("control.forget_run_at_failed_start")) {
-            TRY(directory.skip_run());
-        }
-        return fail(std::move(inspected).error());
-    }
-    auto& [backend, not_taken, rows, state, lacks_journal] = inspected.value();
+    // A supervisor repeats the start until etcd is back. That start still requires the last writes of the last run.
+    const bool defers = place.etcd && !leads && !INJECT("control.forget_run_at_failed_start");
+    if (defers) warn_unless_deferred(directory.defer_run());
+    TRY(auto inspected, inspect_place(place, directory, purpose));
+    auto& [backend, not_taken, rows, state, lacks_journal] = inspected;
     if (not_taken) {
         const auto& last_run = not_taken->last_run();
-        if (lacks_journal || (!last_run.empty() && last_run != storage::without_device(directory.previous_run()))) {
+        if (lacks_journal || (!last_run.empty() && !directory.knows_writes_of(last_run))) {
             // The directory is as its own last process has left it, so the later one had another journal.
             lacks_journal |= sync::LastWrites::of_previous(directory).tables.has_value();
             directory.mark_outdated();
+            TRY(directory.begin_run());
+        } else if (defers) {
+            warn_unless_deferred(directory.defer_stored_run());
         }
         TRY(not_taken->take());
     }
@@ -147,7 +153,9 @@ Result<OpenPlace> open_place(const StatePlace& place, storage::StateDirectory& d
     opened.rows = std::make_unique<RowStore>(std::move(backend), std::move(rows));
     opened.migrations = std::make_unique<MigrationStore>(*opened.rows, std::move(state.migrations));
     if (!leads && (lacks_journal || opened.rows->backend().was_cut_off())) {
+        opened.rows->backend().set_recovery_pending(!INJECT("control.forget_crash_at_failed_start"));
         TRY(record_crash(opened, state.tables, sync::LastWrites::of_previous(directory), lacks_journal));
+        opened.rows->backend().set_recovery_pending(false);
     }
     return opened;
 }

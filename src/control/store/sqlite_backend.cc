@@ -101,6 +101,7 @@ Result<std::unique_ptr<SqliteBackend>> SqliteBackend::open(const std::filesystem
     std::error_code unknown;
     const bool was_cut_off = std::filesystem::exists(file.string() + "-wal", unknown);
     TRY(auto db, storage::Database::open(file));
+    db.keep_log(was_cut_off);
     if (auto made = make_tables(db); !made) return fail(std::move(made).error().in(file.string()));
     return over(std::move(db), was_cut_off);
 }

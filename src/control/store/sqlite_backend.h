@@ -11,7 +11,7 @@ namespace penumbra::control {
 /// Keeps rows in the tables of a directory's state.db, with one column for each JSON member.
 class SqliteBackend final : public Backend {
   public:
-    /// Creates the file if it is missing. The caller has locked the directory.
+    /// Creates the file if it is missing. The caller has locked the directory. After a crash, the recovery is pending.
     static Result<std::unique_ptr<SqliteBackend>> open(const std::filesystem::path& directory);
     /// Opens a consistent read-only view, also beside a running server.
     static Result<std::unique_ptr<SqliteBackend>> snapshot(const std::filesystem::path& directory);
@@ -22,6 +22,7 @@ class SqliteBackend final : public Backend {
     Result<Rows> get(std::string_view key) override { return scan(key); }
     Status write(const RowChanges& changes) override;
     bool was_cut_off() const override { return was_cut_off_; }
+    void set_recovery_pending(bool is_pending) override { db_.keep_log(is_pending); }
 
   private:
     struct Table {

@@ -54,6 +54,7 @@ Result<std::size_t> StateStore::move(const StatePlace& from, const StatePlace& t
         return fail(Errc::not_found, fmt::format("there is no state in {}", from.directory.string()));
     TRY(const auto directory, storage::StateDirectory::open(from.directory));
     TRY(const auto source, open_place(from, *directory, OpenFor::moving_out));
+    TRY(directory->begin_run());
     std::unique_ptr<Backend> target;
     Rows stored;
     if (to.etcd) {
@@ -70,6 +71,7 @@ Result<std::size_t> StateStore::move(const StatePlace& from, const StatePlace& t
     TRY(auto rows, source.rows->backend().scan(""));
     const auto count = rows.size();
     TRY(transfer(*source.rows, *target, from, to, std::move(stored), std::move(rows)));
+    target->set_recovery_pending(false);  // The rows of a crashed owner are replaced.
     return count;
 }
 

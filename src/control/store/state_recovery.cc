@@ -267,6 +267,7 @@ Result<RoutingState> restore_state(const StatePlace& place, const std::filesyste
     keep_counters(state, rows_of(copy));
     TRY(auto restored,
         recover(backend, "restore", stored, std::move(state), backup, is_compared || options.allow_rollback, now));
+    backend.set_recovery_pending(false);
     if (remote) {
         const auto record = backup.find(kFleetRecordKey);
         TRY(remote->write_key(kFleetRecordKey, record == backup.end() ? std::nullopt : std::optional(record->second)));

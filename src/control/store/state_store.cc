@@ -199,6 +199,7 @@ Result<StateStore> StateStore::open(const StatePlace& place) {
         TRY(auto taken, open_place(place, *directory, OpenFor::serving));
         auto state = std::make_unique<State>(place, std::move(directory), std::move(taken));
         TRY(state->open_jobs());
+        TRY(state->directory->begin_run());
         state->update_copy();
         return StateStore(std::move(state));
     };

@@ -99,9 +99,9 @@ TEST_F(WriteMemoryDeathTest, ACopyOfTheDirectoryHasNoMemory) {
     EXPECT_TRUE(restart(path_));
 }
 
-TEST_F(WriteMemoryDeathTest, SkippedRunsHandTheMemoryOnButNotToACopy) {
+TEST_F(WriteMemoryDeathTest, DeferredRunsHandTheMemoryOnButNotToACopy) {
     EXPECT_EXIT(write_and_crash(), ::testing::ExitedWithCode(0), "");
-    for (int start = 0; start < 2; ++start) EXPECT_TRUE(StateDirectory::open(path_).value()->skip_run());
+    for (int start = 0; start < 2; ++start) EXPECT_TRUE(StateDirectory::open(path_).value()->defer_run());
     std::filesystem::copy(path_, parent_.path() / "copy");
     EXPECT_FALSE(restart(parent_.path() / "copy"));
     EXPECT_EQ(restart(path_), (std::vector{write_of(1, 1), kLargest}));

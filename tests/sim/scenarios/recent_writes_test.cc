@@ -44,10 +44,10 @@ class TwoTables {
         return Client(world_.deployment.contact_points()).execute({text}).has_value();
     }
     /// Only the source has the write when `interrupt` runs.
-    void interrupt_write(const std::function<void()>& interrupt) {
+    void interrupt_write(const std::function<void()>& interrupt, int n = 1) {
         disturb();
         scenario_.set_links(Side::target, network::blackhole);
-        std::thread writer([this] { write(7); });
+        std::thread writer([this, n] { write(7, n); });
         std::this_thread::sleep_for(Millis(300));
         interrupt();
         writer.join();
@@ -129,6 +129,51 @@ TEST(RecentWrites, AStartThatFailsWithoutEtcdCostsNothingMore) {
         deployment.etcd().start();
         deployment.start_all();
         EXPECT_EQ(tables.await_repair(), 1U);
+    });
+}
+
+TEST(RecentWrites, AStartThatIsKilledWhileEtcdHangsCostsNothingMore) {
+    Scenario::play({"etcd_state"}, [](Scenario& scenario) {
+        auto& deployment = scenario.deployment();
+        auto& proxy = deployment.proxies().front();
+        TwoTables tables(scenario);
+        tables.interrupt_write([&] { deployment.kill(proxy); });
+        deployment.etcd().process().freeze();
+        deployment.launch(proxy);
+        std::this_thread::sleep_for(Millis(100));
+        ASSERT_TRUE(proxy.is_running());
+        deployment.kill(proxy);
+        deployment.etcd().process().thaw();
+        deployment.start_all();
+        EXPECT_EQ(tables.await_repair(), 1U);
+    });
+}
+
+TEST(RecentWrites, AStartMayFailAtEachOfItsRequestsToEtcd) {
+    Scenario::play({"etcd_state"}, [](Scenario& scenario) {
+        auto& deployment = scenario.deployment();
+        auto& proxy = deployment.proxies().front();
+        TwoTables tables(scenario);
+        int failed_starts = 0;
+        int value = 0;
+        // The last start does not reach the request that would fail.
+        for (int failing = 1, requests = 0; requests >= failing - 1; ++failing) {
+            for (const auto kind : {EtcdFault::Kind::refused, EtcdFault::Kind::failed_after}) {
+                SCOPED_TRACE(fmt::format("request {}, fault {}", failing, static_cast<int>(kind)));
+                tables.see_verify();
+                tables.interrupt_write([&] { deployment.kill(proxy); }, ++value);
+                requests = 0;
+                deployment.etcd().set_faults([&](std::string_view, std::string_view) {
+                    return EtcdFault{++requests == failing ? kind : EtcdFault::Kind::none};
+                });
+                deployment.start_all();
+                deployment.etcd().set_faults({});
+                failed_starts += proxy.is_running() ? 0 : 1;
+                deployment.start_all();
+                EXPECT_LT(tables.await_repair(), TwoTables::kFewRows);
+            }
+        }
+        EXPECT_GT(failed_starts, 10);
     });
 }
 

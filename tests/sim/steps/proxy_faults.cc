@@ -144,10 +144,6 @@ void start_or_disturb_worker(World& world, Dice& dice) {
 void kill_etcd(World& world, Dice& dice) {
     world.history.note("etcd is killed");
     world.deployment.etcd().process().kill();
-    // A single proxy that fails between taking the state and serving leaves no record of the last writes.
-    const auto& proxy = world.deployment.proxies().front();
-    if (!world.deployment.is_fleet() && proxy.is_running() && elapsed() < proxy.launched_at + Millis(20))
-        world.allow_scans();
     const auto restart = [&world] {
         world.history.note("etcd starts");
         world.deployment.etcd().start();

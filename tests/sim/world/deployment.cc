@@ -114,7 +114,6 @@ void Deployment::launch(Proxy& proxy, const Words& more_flags) {
         words.insert(words.end(), part.begin(), part.end());
     proxy.process = spawn_penumbra(proxy.host, proxy.host.name(), std::move(words));
     proxy.is_wanted = true;
-    proxy.launched_at = elapsed();
 }
 
 void Deployment::start_all() {

@@ -52,7 +52,6 @@ class Deployment {
         Host host;
         std::optional<Process> process = {};
         bool is_wanted = false;  ///< supervise() starts it again if it has exited
-        Nanos launched_at{};
 
         bool is_running() const { return process && !process->exit_status(); }
     };

@@ -5,6 +5,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "control/store/sqlite_backend.h"
 #include "control/tests/fakes.h"
 #include "etcd/tests/etcd_server.h"
 #include "storage/sqlite.h"
@@ -289,6 +290,18 @@ TEST(StateStore, ALookLeavesNothingBehind) {
     }
     ASSERT_TRUE(StateStore::peek(directory.path()));
     EXPECT_EQ(StateStore::open(directory.path()).value().migrations().value().at(0).verify.outdated, "");
+}
+
+TEST(StateStore, ACrashIsKnownUntilItsConsequencesAreStored) {
+    const TempDirectory running;
+    const TempDirectory crashed;
+    const auto store = StateStore::open({running.path()}).value();
+    for (const auto* name : {"state.db", "state.db-wal"})
+        std::filesystem::copy(running.path() / name, crashed.path() / name);
+
+    for (int start = 0; start < 2; ++start) EXPECT_TRUE(SqliteBackend::open(crashed.path()).value()->was_cut_off());
+    EXPECT_TRUE(StateStore::open({crashed.path()}));
+    EXPECT_FALSE(SqliteBackend::open(crashed.path()).value()->was_cut_off());
 }
 
 TEST(StateStore, ADamagedNumberIsNamedAndEndsNothing) {
