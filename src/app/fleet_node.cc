@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "base/host_name.h"
+#include "base/inject.h"
 #include "control/checks/first_look.h"
 #include "member/abandoned_write_call.h"
 #include "member/closure_call.h"
@@ -212,10 +213,13 @@ fleet::Scopes FleetNode::written_tables() {
     auto& recent = *with_->context.recent_writes;
     const auto& record = membership_->member().record();
     if (std::exchange(inherited_term_, record.term) != record.term) {
-        for (const auto side : routing::kSides) recent.inherit(side, {});
         // The journal of the last leader may be lost from the start. A term without a leader may lie in between.
-        if (!record.journals.empty())
-            recent.tables().note(member::tables_of(record.journals.rbegin()->second), recent.now());
+        if (!record.journals.empty()) {
+            const auto& last = record.journals.rbegin()->second;
+            if (last.member != self_ && !INJECT("app.keep_tables_of_earlier_term")) recent.forget_earlier_terms();
+            recent.tables().note(member::tables_of(last), recent.now());
+        }
+        for (const auto side : routing::kSides) recent.inherit(side, {});
     }
     // Their entries may arrive at any time.
     recent.tables().note(member::awaited_tables(record), recent.now());

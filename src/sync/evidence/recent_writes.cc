@@ -128,6 +128,11 @@ void RecentWrites::mark_synced(routing::Side side, SteadyTime at) {
     unsynced.writes.shrink_to_fit();
 }
 
+void RecentWrites::forget_earlier_terms() {
+    for (const auto side : routing::kSides) mark_synced(side, clock_.now());
+    tables_.forget_before(now() - kWindow);
+}
+
 void RecentWrites::inherit(routing::Side side, const UnsyncedWrites& writes) {
     auto& own = of(side);
     const auto at = now();

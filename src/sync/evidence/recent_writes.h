@@ -67,6 +67,8 @@ class RecentWrites {
     void mark_running(routing::Side side, SteadyTime at);
     /// The same for the retained writes too.
     void mark_synced(routing::Side side, SteadyTime at);
+    /// Another leader has taken over the writes of this proxy. A follower does not see them become synced.
+    void forget_earlier_terms();
     /// Another process has written until now.
     void inherit(routing::Side side, const UnsyncedWrites& writes);
     /// `oldest_pending` is the age of the journal's oldest entry. For `linger` see WrittenTables::expire().

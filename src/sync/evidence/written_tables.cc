@@ -75,6 +75,13 @@ void WrittenTables::expire(std::optional<Moment> linger, Moment synced_until) {
                   [&](const auto& table) { return table.second < synced_until && !open_.contains(table.first); });
 }
 
+void WrittenTables::forget_before(Moment moment) {
+    const auto is_older = [moment](const auto& table) { return table.second < moment; };
+    const std::lock_guard lock(mutex_);
+    std::erase_if(open_, is_older);
+    std::erase_if(unsynced_, [&](const auto& table) { return is_older(table) && !open_.contains(table.first); });
+}
+
 AnnouncedTables WrittenTables::all() const {
     const std::lock_guard lock(mutex_);
     AnnouncedTables tables;

@@ -53,6 +53,8 @@ class WrittenTables {
     /// A table stays open for `linger` after the last sweep that found it, and unsynced until `synced_until` has
     /// passed its last write. Without `linger` no table is closed.
     void expire(std::optional<Moment> linger, Moment synced_until);
+    /// Drops the tables whose last write is older, whether or not the clusters have synced it.
+    void forget_before(Moment moment);
     AnnouncedTables all() const;
 
   private:
