@@ -244,14 +244,17 @@ Task<Deadline> ClusterLifecycle::poll() {
         const PaceChange pace;
         const std::string by = "penumbra";
         const VerifyExtent extent{.skips_proven_rows = true};
-        const auto started = co_await coordinator_.start_job(migration->name, is_copy ? JobKind::copy : JobKind::verify,
+        const auto name = migration->name;
+        const auto started = co_await coordinator_.start_job(name, is_copy ? JobKind::copy : JobKind::verify,
                                                              health.next_job == NextJob::repair, pace, by,
                                                              RepairMandate::automatic, extent);
         if (started) {
             started_[id] = started.value().record;
             continue;
         }
-        log_.warn("cannot start the job that brings a shadow back in step", {kv("error", started.error())});
+        if (std::uint64_t dropped = 0; start_failures_.pass(clock.now(), dropped))
+            log_.warn("cannot start the job that brings a shadow back in step",
+                      {kv("migration", name), kv("error", started.error()), kv("dropped", dropped)});
         next = {clock.now()};
     }
     co_return next;

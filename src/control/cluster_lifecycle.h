@@ -58,6 +58,7 @@ class ClusterLifecycle {
     Turnstile commands_;
     std::map<routing::ScopeId, JobRecord> started_;
     Log log_{"control"};
+    LogLimit start_failures_{Seconds(30)};
 };
 
 }  // namespace penumbra::control
