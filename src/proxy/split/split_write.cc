@@ -203,7 +203,10 @@ Task<SplitResponse> split_write(SplitRequest* request) {
     if (!is_final ||
         (outcome == LegOutcome::ok && !changed_nothing(cql::view_frame(response, cql::Direction::response).value()))) {
         auto failure = co_await send_parts(request, &parts, whole->primary, logged ? accepted : std::nullopt);
-        if (failure && is_final) {
+        // An error such as UNAVAILABLE would deny the part that the other primary or the replay applies.
+        if (!is_final && has_two_primaries) {
+            response = partial_failure(*request, parts, std::move(response));
+        } else if (failure && is_final) {
             response = partial_failure(*request, parts, std::move(*failure));
             is_final = false;
         }

@@ -119,6 +119,18 @@ TEST(MixedPhases, ALoggedBatchStaysInTheJournalUntilBothPrimariesHaveIt) {
     EXPECT_NE(text_of(batch.source_frame).find("'rest'"), std::string_view::npos);
 }
 
+TEST(MixedPhases, ABatchThatOnePrimaryMayHaveAppliedEndsWithAWriteTimeout) {
+    World world(Seconds(5));
+    world.set_phase(Phase::target_only);
+    auto client = world.client();
+    EXPECT_TRUE(Client::is_result(client->run(kLoggedBatch)));
+    world.target->applied.clear();
+
+    refuse_all(*world.source, cql::ErrorCode::overloaded);
+    EXPECT_EQ(Client::error(client->run(kLoggedBatch)), cql::ErrorCode::write_timeout);
+    EXPECT_EQ(writes_of(*world.target, "acme"), 1);
+}
+
 TEST(MixedPhases, ASilentSourceDoesNotFailAPrepareForAMovedTenant) {
     World world(Seconds(5));
     world.set_phase(Phase::target_only);
