@@ -81,6 +81,8 @@ bool MirroredWrite::run() {
                 piece.plan->follows_primary_until = Shard::here().now() + sync::FollowUps::kPatience;
         }
         if (may_arrive_late(request_, last, pending_.are_ranges()) && pending_.append_follow_ups(last)) return false;
+    } else if (may_expire_apart()) [[unlikely]] {
+        if (pending_.append_follow_ups(outcome())) return false;
     }
     if (request_.traits.inserts_key_only && primary_.is_ok() && !shadow_.was_without_effect() && !pending_.are_ranges())
         report_inserted_rows(shard_, request_);
@@ -91,6 +93,11 @@ bool MirroredWrite::run() {
         pending_.release();
     }
     return true;
+}
+
+bool MirroredWrite::may_expire_apart() const {
+    return Shard::here().now() - primary_.sent_at() > sync::FollowUps::kPromptWrite &&
+           request_.any_plan(&Plan::may_expire) && !INJECT("proxy.trust_slow_ttl");
 }
 
 MergeStep MirroredWrite::ask_merge_rule() const {

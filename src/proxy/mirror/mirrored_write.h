@@ -68,6 +68,8 @@ class MirroredWrite final : PendingEntries::Listener {
     void on_follow_ups_end() override { coordinator_.advance(); }
 
     bool is_on_both() const { return primary_.is_ok() && shadow_.leg().is_ok(); }
+    /// Each cluster counts a TTL from the moment at which it applies the write, which may be seconds apart.
+    bool may_expire_apart() const;
     std::uint8_t written_sides() const;
     MergeStep ask_merge_rule() const;
     WriteOutcome outcome() const;

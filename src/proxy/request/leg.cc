@@ -39,6 +39,7 @@ void Leg::adopt(const LegResult& result) {
     state_.outcome = result.outcome;
     state_.ended_there = result.ended_there;
     state_.acceptance = result.acceptance;
+    if (result.sent_at != SteadyTime() && !INJECT("proxy.date_part_by_earlier_request")) sent_at_ = result.sent_at;
 }
 
 void Leg::send_next(const Endpoint* node) {

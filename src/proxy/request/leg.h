@@ -60,7 +60,7 @@ class Leg final : public cluster::Request {
 
     routing::Side side() const { return side_; }
     LegOutcome outcome() const { return state_.outcome; }
-    LegResult result() const { return {side_, state_.outcome, state_.ended_there, state_.acceptance}; }
+    LegResult result() const { return {side_, state_.outcome, state_.ended_there, state_.acceptance, sent_at_}; }
     bool is_in_flight() const { return state_.outcome == LegOutcome::pending; }
     bool is_ok() const { return state_.outcome == LegOutcome::ok; }
     /// For a leg that has failed.

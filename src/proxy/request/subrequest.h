@@ -17,6 +17,7 @@ struct LegResult {
     LegOutcome outcome = LegOutcome::unused;
     bool ended_there = false;  ///< the outcome is unknown, but the cluster has stopped working on it
     std::optional<sync::Acceptance> acceptance = {};  ///< set with a primary's success
+    SteadyTime sent_at = {};
 };
 
 /// One part of a split request, which an Exchange runs with the client's login. The split request holds the gates and

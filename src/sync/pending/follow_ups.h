@@ -22,6 +22,8 @@ class FollowUps {
     static constexpr Nanos kWindow = Seconds(30);
     /// How long a follow-up is repeated while a replica is down.
     static constexpr Nanos kPatience = Seconds(600);
+    /// A slower write may have an expiry that a comparison reports.
+    static constexpr Nanos kPromptWrite = Seconds(3);
     /// The scope of a follow-up without rows, which stands for the timeouts of unshadowed writes. No migration has it.
     static constexpr routing::ScopeId kUnshadowed{0xFFFF'FFFF};
 

@@ -15,8 +15,6 @@ namespace {
 
 constexpr std::int64_t kMicrosPerSecond = 1'000'000;
 constexpr int kPrepareAttempts = 4;
-/// A slower write may have an expiry that a comparison reports.
-constexpr Nanos kPromptWrite = Seconds(3);
 
 }  // namespace
 
@@ -128,8 +126,8 @@ Task<Result<Acceptance>> Executor::transmit(Transmission* request) {
     if (sent) ++accepted_statements_;
     if (ttls == TtlState::ended)
         request->visible_for = Micros(kMicrosPerSecond - clock.wall_micros() % kMicrosPerSecond);
-    const bool may_be_late =
-        sent ? clock.now() - began > kPromptWrite : is_late(sent.error()) || sent.error().code == Errc::closed;
+    const bool may_be_late = sent ? clock.now() - began > FollowUps::kPromptWrite
+                                  : is_late(sent.error()) || sent.error().code == Errc::closed;
     if (ttls != TtlState::none && may_be_late) co_await expect_late_expiry(request);
     // Only Penumbra's own login can become right again.
     if (!sent && as_sender && is_refused_login(sent.error()))

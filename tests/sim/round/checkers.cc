@@ -307,14 +307,17 @@ void Checkers::check_times(const Partition& partition) {
         world_.history.count("times of cells judged");
         const auto [ttl, timestamp] = found->second;
         const bool has_same_life = (ttl == 0) == (times.first == 0) && std::abs(ttl - times.first) <= kTtlTolerance;
+        // A frozen proxy sends a write to one cluster late. A follow-up corrects its TTL, one microsecond later.
+        const bool may_be_late = world_.thawed_at && ttl != 0 && times.first != 0;
+        if (may_be_late && elapsed() < *world_.thawed_at + 2 * kLateWrites) continue;
         // A failover dates an overwrite of lists one microsecond later, to remove the elements of a first attempt.
-        const int promotion =
-            columns == Columns::collections && world_.features.has(Feature::automatic_failover) ? 1 : 0;
+        const bool may_be_promoted =
+            columns == Columns::collections && world_.features.has(Feature::automatic_failover);
+        const int raise = may_be_late || may_be_promoted ? 1 : 0;
         // A copy dates a cleaned tenant's older cells after the cleanup, also in a table that was created since.
         const bool is_raised = times.second < std::min(timestamp, world_.cleaned_until) &&
                                has_cleaned_owner(world_, world_.view, partition);
-        if (has_same_life && (has_own_timestamps || is_raised || std::abs(timestamp - times.second) <= promotion))
-            continue;
+        if (has_same_life && (has_own_timestamps || is_raised || std::abs(timestamp - times.second) <= raise)) continue;
         const auto text = fmt::format("row {} has TTL {} and timestamp {} on the source, but {} and {} on the target",
                                       row, times.first, times.second, ttl, timestamp);
         world_.history.violate({"false_in_step", text, partition.name()});

@@ -6,6 +6,7 @@
 #include <gmock/gmock.h>
 
 #include "base/capacities.h"
+#include "sim/os/network.h"
 #include "sim/os/simulation.h"
 #include "sim/scenarios/scenario.h"
 
@@ -95,6 +96,77 @@ TEST(LateExpiry, AWriteToAFrozenPrimaryExpiresOnBothClustersAtOnce) {
         const auto expiry = elapsed() + kFreeze + kSessionTtl;
         end_freeze(scenario, Side::source);
         expect_session_until(scenario, expiry);
+    });
+}
+
+TEST(LateExpiry, AWriteThatThePrimaryConfirmsLateExpiresOnBothClustersAtOnce) {
+    Scenario::play({}, [](Scenario& scenario) {
+        stand_by_with_sessions(scenario, {"--request-timeout", "12s"});
+        constexpr Seconds kPause{8};
+        Client client(scenario.deployment().contact_points());
+        ASSERT_TRUE(client.execute({kNewSession}));
+        auto& source = scenario.world().site(Side::source);
+        source.freeze_all();
+        const auto expiry = elapsed() + kPause + kSessionTtl;
+        auto write = std::async(std::launch::async, [&client] { return client.execute({kNewSession}).has_value(); });
+        std::this_thread::sleep_for(kPause);
+        source.start();
+        ASSERT_TRUE(write.get());
+        std::this_thread::sleep_for(3 * kLateWrites);
+        expect_session_until(scenario, expiry);
+    });
+}
+
+TEST(LateExpiry, EachPendingPartOfABatchKeepsItsTtl) {
+    Scenario::play({"replicas"}, [](Scenario& scenario) {
+        stand_by_with_sessions(scenario);
+        scenario.begin("birch", Phase::shadow_async);
+        // The parts of the batch reuse the exchanges of these requests, and must not take their times.
+        std::vector<std::future<bool>> writes(8);
+        for (auto& write : writes) {
+            write = std::async(std::launch::async, [&scenario] {
+                return Client(scenario.deployment().contact_points()).execute({kNewSession}).has_value();
+            });
+        }
+        for (auto& write : writes) ASSERT_TRUE(write.get());
+        std::this_thread::sleep_for(Seconds(20));
+        auto& target = scenario.world().site(Side::target).cluster();
+        for (const std::size_t node : {1U, 2U}) target.mark_down(node);
+        std::string batch = "BEGIN UNLOGGED BATCH ";
+        for (const std::string tenant : {"acme", "birch", "cedar"})
+            batch += "INSERT INTO shop.sessions (tenant_id, v) VALUES ('" + tenant + "', 2) USING TTL 30; ";
+        ASSERT_TRUE(Client(scenario.deployment().contact_points()).execute({batch + "APPLY BATCH"}));
+        std::this_thread::sleep_for(Millis(100));
+        for (const std::size_t node : {1U, 2U}) target.mark_up(node);
+
+        const auto rows = [&target] {
+            return target.read("SELECT * FROM shop.sessions WHERE v = 2 ALLOW FILTERING").value().rows.size();
+        };
+        std::this_thread::sleep_for(Seconds(26));
+        EXPECT_EQ(rows(), 2U);
+        std::this_thread::sleep_for(Seconds(8));
+        EXPECT_EQ(rows(), 0U);
+    });
+}
+
+TEST(LateExpiry, AWriteThatTheShadowFailsLateKeepsItsExpiry) {
+    Scenario::play({}, [](Scenario& scenario) {
+        // A follow-up would correct the TTL too.
+        stand_by_with_sessions(scenario, {"--shadow-timeout", "3s", "--late-writes", "60s"});
+        Client client(scenario.deployment().contact_points());
+        scenario.set_links(Side::target, network::blackhole);
+        const auto expiry = elapsed() + Seconds(30);
+        ASSERT_TRUE(client.execute({"INSERT INTO shop.sessions (tenant_id, v) VALUES ('acme', 2) USING TTL 30"}));
+        scenario.set_links(Side::target, network::reset);
+        scenario.set_links(Side::target, network::open);
+
+        const auto rows = [&target = scenario.world().site(Side::target).cluster()] {
+            return target.read("SELECT * FROM shop.sessions WHERE v = 2 ALLOW FILTERING").value().rows.size();
+        };
+        std::this_thread::sleep_for(expiry - Seconds(2) - elapsed());
+        EXPECT_EQ(rows(), 1U);
+        std::this_thread::sleep_for(Millis(3500));
+        EXPECT_EQ(rows(), 0U);
     });
 }
 

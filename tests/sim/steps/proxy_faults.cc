@@ -83,7 +83,9 @@ void stall(World& world, Dice& dice, const std::string& what, Nanos longest, con
 void freeze(World& world, Dice& dice, Proxy& proxy) {
     if (world.deployment.is_fleet()) world.explain_differences();  // The others take it for dead.
     proxy.process->freeze();
+    const auto began = elapsed();
     stall(world, dice, proxy.host.name() + " is frozen", Seconds(20), [&proxy] { proxy.process->thaw(); });
+    if (elapsed() - began > kShadowTimeout) world.thawed_at = elapsed();
 }
 
 void stall_disk(World& world, Dice& dice, Proxy& proxy) {

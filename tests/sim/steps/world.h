@@ -126,6 +126,7 @@ class World {
     int migrations_created = 0;
     bool has_backup = false;
     std::optional<routing::Side> retired;
+    std::optional<Nanos> thawed_at;  ///< the end of a proxy's last long freeze
     bool is_cluster_rebuilt = false;
     bool has_lost_tombstones = false;  ///< a cluster has returned without its last writes
     bool has_lost_disk = false;        ///< of a proxy, with its pending schema changes
