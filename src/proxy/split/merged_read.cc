@@ -133,6 +133,19 @@ Task<bool> catches_up(SplitRequest* request, Side side) {
     co_return true;
 }
 
+/// Whether a write of the read's rows may have timed out on the shadow `side` since the read was sent. The response may
+/// then show a later write without that one.
+bool may_have_skipped_write(const SplitRequest& request, Side side, SteadyTime sent_at) {
+    const auto& clock = Shard::here().clock();
+    if (clock.now() - sent_at < request.shard.options().shadow_timeout || INJECT("proxy.trust_slow_shadow_read"))
+        return false;
+    auto& pending = request.shard.context().follow_ups->rows();
+    return std::ranges::any_of(read_routes(request), [&](const routing::Route& route) {
+        return routing::primary_of(route.phase) != side &&
+               pending.has_pending(side, route.scope, rows_read_by(request), clock.wall_micros());
+    });
+}
+
 /// `side` may not be the authority of all the rows. The other cluster then has to allow the read too.
 Task<SplitResponse> read_one_cluster(SplitRequest* request, Side side) {
     const auto is_elsewhere = [side](const routing::Route& route) { return routing::primary_of(route.phase) != side; };
@@ -148,31 +161,39 @@ Task<SplitResponse> read_one_cluster(SplitRequest* request, Side side) {
     co_return SplitResponse{std::move(response), side};
 }
 
-Task<SplitResponse> read_unmergeable(SplitRequest* request, Side side, std::string why_not_merged) {
-    bool may_answer = side == Side::source && request->shard.context().allows_stale_reads;
-    if (!may_answer) may_answer = co_await catches_up(request, side);
+/// Nothing if `side` may lack a write of the read's rows.
+Task<std::optional<SplitResponse>> read_in_step(SplitRequest* request, Side side) {
+    const bool in_step = co_await catches_up(request, side);
     if (request->starts_over) co_return SplitResponse{};
-    if (!may_answer) {
-        auto refusal = co_await request->refuse(read_refusal(*request, why_not_merged));
-        co_return refusal;
-    }
+    if (!in_step) co_return std::nullopt;
+    const auto sent_at = Shard::here().clock().now();
     auto response = co_await read_one_cluster(request, side);
+    const auto frame = cql::view_frame(response.frame, cql::Direction::response);
+    const bool has_rows = frame && frame.value().header.opcode == cql::Opcode::result;
+    request->starts_over |= has_rows && may_have_skipped_write(*request, side, sent_at);
     co_return response;
+}
+
+Task<SplitResponse> read_unmergeable(SplitRequest* request, Side side, std::string why_not_merged) {
+    if (side == Side::source && request->shard.context().allows_stale_reads) {
+        auto stale = co_await read_one_cluster(request, side);
+        co_return stale;
+    }
+    auto response = co_await read_in_step(request, side);
+    if (response) co_return std::move(*response);
+    auto refusal = co_await request->refuse(read_refusal(*request, why_not_merged));
+    co_return refusal;
 }
 
 /// The next page of a read that began on one cluster, which is not the primary of all its rows any more.
 Task<SplitResponse> continue_read(SplitRequest* request, Side side) {
-    const bool in_step = co_await catches_up(request, side);
-    if (request->starts_over) co_return SplitResponse{};
-    if (!in_step) {
-        const auto& part = read_part(*request);
-        co_return request->refusal(
-            fmt::format("continue this read of {}.{}: its first page is from before a switch, and the {} may lack "
-                        "writes, so the read must start again",
-                        part.keyspace, part.table, routing::to_string(side)));
-    }
-    auto response = co_await read_one_cluster(request, side);
-    co_return response;
+    auto response = co_await read_in_step(request, side);
+    if (response) co_return std::move(*response);
+    const auto& part = read_part(*request);
+    co_return request->refusal(
+        fmt::format("continue this read of {}.{}: its first page is from before a switch, and the {} may lack "
+                    "writes, so the read must start again",
+                    part.keyspace, part.table, routing::to_string(side)));
 }
 
 /// Whether the response is the refusal of Cassandra's guardrail page_size_fail_threshold.
