@@ -149,6 +149,7 @@ struct Jobs::Running {
     CheckpointRows stored;
     RepairMandate mandate = RepairMandate::keep_newer;
     VerifyExtent extent;
+    WallMicros interrupted_at = 0;
     sync::Extent rejected;             // see event::VerifyEnded
     bool precedes_statements = false;  // the same
     bool stop_requested = false;
@@ -298,6 +299,8 @@ Task<Result<JobView>> Jobs::start(Migration migration, JobKind kind, bool repair
         began = event::CopyBegan{job->rows_before, goes_on};
     } else if (goes_on && !tables.empty()) {
         began = event::VerifyBegan{*verify_began, true, extent.skips_proven_rows, discards_newer};
+        if (migration.verify.state != VerifyState::differences)
+            job->interrupted_at = migration.verify.finished_at.value_or(record.started_at);
     } else {
         job->stored.restart_verify(record.started_at);
         if (is_full_verify)
@@ -369,6 +372,7 @@ void Jobs::launch(RunningPtr job, Migration migration) {
         migration.scope.deny.push_back(routing::TablePattern::parse(table).value());
     MoverOrder order{job->record.kind, job->record.repair, std::move(migration),      tenant_column_,        nullptr,
                      job->pace,        job->mandate,       job->record.report.sample, job->record.started_at};
+    order.interrupted_at = job->interrupted_at;
     // The end of the job is posted later, so `this` outlives the call.
     order.on_differences = [this, control = &Shard::here(), scope = job->record.scope] {
         control->post([this, scope] {

@@ -318,6 +318,7 @@ MakeMover sync_movers(std::vector<MoverShard> shards, sync::LiveTraffic& traffic
                 verify.work = std::move(options);
                 verify.work.on_difference = order.on_differences;
                 verify.scan = std::move(scan);
+                verify.interrupted_at = order.interrupted_at;
                 ask_journal(owed, order.migration.id, routing::other(primary), verify.work);
                 const auto& sync = order.migration.sync;
                 // The primary is read at ALL too, because one statement may have given both clusters empty replicas.

@@ -277,6 +277,7 @@ struct MoverOrder {
     double sample = 1;                          ///< see sync::ScanOptions
     WallMicros started_at = 0;                  ///< a cleanup deletes with this timestamp
     std::function<void()> on_differences = {};  ///< see sync::WorkOptions::on_difference
+    WallMicros interrupted_at = 0;              ///< see sync::VerifyOptions
 };
 
 /// A copy, verify or cleanup. Made, run and destroyed on the background shard.

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "base/capacities.h"
+#include "base/inject.h"
 #include "sync/pending/item.h"
 #include "sync/reconcile/compare.h"
 #include "sync/rows/schema_check.h"
@@ -209,8 +210,12 @@ Task<Result<Report>> Verify::run(StopSignal& stop) {
     work.report.unnamed = Extent(std::move(unnamed_)) - work.report.unequal;
     if (work.report.unread == 0) work.report.schema_only = (read & of_schemas & Extent(std::move(compared))) - unequal;
     // A switch may follow at once, and must not show a cell that the verify has ignored.
-    const auto left = Seconds(work.report.ignored_until) - Micros(work.wall_micros());
-    if (left > Micros(0)) co_await sleep(std::min<Nanos>(left, options_.expiry_tolerance), &stop);
+    const auto ignored_until = std::max<Micros>(Seconds(work.report.ignored_until),
+                                                Micros(options_.interrupted_at) + options_.expiry_tolerance);
+    if (const auto left = ignored_until - Micros(work.wall_micros()); left > Micros(0)) {
+        co_await sleep(std::min<Nanos>(left, options_.expiry_tolerance), &stop);
+        if (stop.requested() && !INJECT("sync.prove_before_expiry")) co_return fail(Errc::cancelled, "stopped");
+    }
     co_return std::move(work.report);
 }
 

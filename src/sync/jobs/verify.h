@@ -29,6 +29,9 @@ struct VerifyOptions {
     /// Expiry instants that are nearer to each other count as equal, and what expires within it is not looked at: both
     /// clusters count whole seconds of their own clocks, and are read at slightly different moments.
     Seconds expiry_tolerance{5};
+    /// When the verify that this one resumes was stopped or failed, in microseconds. It has not waited for its
+    /// expiries.
+    std::int64_t interrupted_at = 0;
     /// Either cluster may be the authority, so a table that only the shadow has is a difference too.
     bool is_primary_unconfirmed = false;
 };
