@@ -142,6 +142,12 @@ control::MakeMover Workflow::movers() {
         options.is_changing = [owed = context_.owed_schema](const std::string& keyspace, const std::string& table) {
             return owed->is_changing(keyspace, table) || owed->is_expected(keyspace, table);
         };
+        options.awaits_column_drop = [owed = context_.owed_schema](const std::string& keyspace,
+                                                                   const std::string& table) {
+            return owed->is_expected(keyspace, table) && std::ranges::any_of(routing::kSides, [&](routing::Side side) {
+                       return owed->awaits_column_drop(side, {keyspace, table}, 0);
+                   });
+        };
         options.schema_changes = &context_.owed_schema->changed();
         options.replayed = &with_.owed.changed();
         const sync::ScanOptions scan{.scanner = work_->scanner,

@@ -72,7 +72,9 @@ struct WorkOptions {
     const Notifier* replayed = nullptr;  ///< tells when to ask `oldest_owed` again; if null, settle() does not wait
     /// Of a job: whether a client's schema change of this table is on its way to a cluster. May be empty.
     std::function<bool(const std::string& keyspace, const std::string& table)> is_changing;
-    const Notifier* schema_changes = nullptr;  ///< tells when to ask `is_changing` again; required with it
+    /// Whether one of those changes drops a column. May be empty.
+    std::function<bool(const std::string& keyspace, const std::string& table)> awaits_column_drop;
+    const Notifier* schema_changes = nullptr;  ///< tells when to ask these two again; required with them
     /// Of a job: whether the shadow is owed a resync of this row, or of a row of this partition. May be empty.
     std::function<bool(const OwedResync& partition)> owes_resync;
     /// Whether a write of this row is pending for the shadow that was appended by that time. May be empty.

@@ -19,8 +19,13 @@ std::string whole_text(const TableShape& shape, const WholeImage* whole) {
 }
 
 /// Whether the primary has dropped the column since that timestamp. A value that it lacks there is no lost write.
-bool was_dropped_since(const cql::Table& table, const std::string& column, std::optional<std::int64_t> written) {
-    const auto dropped_at = table.dropped_at(column);
+/// The shape of a job may be older than the DROP, since it does not change if the column was added again.
+bool was_dropped_since(const Work& work, const cql::Table& known, const std::string& column,
+                       std::optional<std::int64_t> written) {
+    const auto schema = work.pair.from.schema();
+    const auto* const latest =
+        schema && !INJECT("sync.miss_later_column_drop") ? schema->table(known.keyspace, known.name) : nullptr;
+    const auto dropped_at = (latest ? *latest : known).dropped_at(column);
     return dropped_at && written <= dropped_at && !INJECT("sync.take_dropped_column_for_loss");
 }
 
@@ -223,6 +228,11 @@ Task<Status> RowComparer::settle(ShapePtr shape, Suspects suspects) {
     auto rows = resyncs_of(*shape, *suspects);
     auto place = place_of(rows, &shape->table());
     AWAIT_OK(work.settle(std::move(place), std::move(rows)));
+    // The schemas look equal if the column was added again, but only one cluster still has its old values.
+    const auto& awaits_drop = work.options.awaits_column_drop;
+    if (!awaits_drop || INJECT("sync.compare_replaced_column")) co_return ok();
+    const auto is_dropped = [&] { return !awaits_drop(shape->table().keyspace, shape->table().name); };
+    co_await work.options.schema_changes->wait_until(work.soon(), is_dropped, &work.stop);
     co_return ok();
 }
 
@@ -246,7 +256,7 @@ bool RowComparer::is_left_to_replay(const TableShape& shape, const Suspect& susp
                 columns_of(shape, one, image_or_nothing(suspect.primary ? suspect.primary : suspect.shadow));
             if (columns.empty()) raise(kAllColumns, drift);
             for (const auto& column : columns) {
-                if (!was_dropped_since(shape.table(), column,
+                if (!was_dropped_since(work, shape.table(), column,
                                        written ? written : image_or_nothing(suspect.shadow).newest()))
                     raise(column_bit(column), drift);
             }
