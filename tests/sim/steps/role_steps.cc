@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "sim/os/simulation.h"
 #include "sim/steps/place.h"
 
 namespace penumbra::sim::rounds {
@@ -13,12 +14,13 @@ namespace {
 
 using routing::Side;
 
-void change_roles(World& world, Place place, const std::string& statement) {
+Place change_roles(World& world, Place place, const std::string& statement) {
     for (auto& statements : world.role_statements) statements.push_back(statement);
     const auto began = elapsed();
-    administer(world, place, statement);
+    const auto reached = administer(world, place, statement);
     // An automatic failover may have happened during a long wait. Otherwise the user's request must follow at once.
     if (elapsed() - began > Seconds(1)) world.refresh();
+    return reached;
 }
 
 std::string draw_password(Dice& dice) {
@@ -81,10 +83,11 @@ void change_rights(World& world, Dice& dice) {
     auto place = dice.pick({Place::proxy, Place::both, Place::source, Place::target});
     if (place != Place::both && !is_at_rest(world)) place = Place::proxy;
     const auto statement = fmt::format(fmt::runtime(form), user);
-    change_roles(world, place, statement);
+    // A cluster refuses the change while the role's creation is pending for it.
+    const bool is_one_sided = is_one_cluster(change_roles(world, place, statement));
     world.habits.learn(world, user);
     world.users_with_remedies.insert(user);
-    if (place != Place::source && place != Place::target) return;
+    if (!is_one_sided) return;
     world.habits.change_on_one_side(user);
     await_notice();
 }
