@@ -174,6 +174,7 @@ void rebuild(World& world, Dice& dice, Side side) {
     world.give_up(side);
     world.older_files = {};
     world.is_cluster_rebuilt = true;
+    world.is_source_rebuilt |= side == Side::source;
     begin_outage(world, dice, side, [&world, side, at = elapsed()] { restart_damaged(world, side, at); });
 }
 

@@ -46,7 +46,7 @@ class Habits {
 
         Request request() const;
         bool is_allowed_on(World& world, routing::Side side) const;
-        /// Whether the target has refused the login in place of the source, which is down and has the partition.
+        /// Whether the target has refused the login in place of the source, which is down or rebuilt.
         bool is_unknown_to_stand_in(World& world, const Error& error) const;
     };
 
