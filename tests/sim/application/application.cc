@@ -180,7 +180,9 @@ void Session::begin_write(Partition& partition, Mutation mutation, const Request
     if (!mutation.condition.empty()) application_.with_conditions.insert(&partition);
     if (mutation.is_backdated) application_.backdated.push_back(&partition);
     if (mutation.is_postdated) application_.with_future_cells.insert(&partition);
-    if (mutation.is_invisible) application_.with_future_tombstones.push_back(&partition);
+    // An expired cell is a deletion at the cell's timestamp.
+    const bool expires_from_future = mutation.is_postdated && partition.table().default_ttl != Seconds(0);
+    if (mutation.is_invisible || expires_from_future) application_.with_future_tombstones.push_back(&partition);
     if (application_.features.has(Feature::skewed_clocks)) {
         mutation.timestamp = request.timestamp;
         // The first rows were written at the start.
