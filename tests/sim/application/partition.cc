@@ -176,6 +176,11 @@ void Partition::postpone_expiries(Nanos down_since) {
     }
 }
 
+bool Partition::may_have_expired(int row) const {
+    return std::ranges::any_of(expiries_,
+                               [row](const auto& one) { return one.row == row && one.earliest < elapsed(); });
+}
+
 bool Partition::has_ttl_named_in(std::string_view text) const {
     return !expiries_.empty() && text.find(table_->full_name()) != std::string_view::npos;
 }

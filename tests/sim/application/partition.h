@@ -74,6 +74,7 @@ class Partition {
     /// Penumbra could not delete rows from that time until now. A key-only row that was due meanwhile may end a moment
     /// later.
     void postpone_expiries(Nanos down_since);
+    bool may_have_expired(int row) const;
     /// Whether it has had a write with a TTL, and `text` names its table.
     bool has_ttl_named_in(std::string_view text) const;
     /// Empty if `result` is a right answer to `query`. Otherwise it describes the difference.

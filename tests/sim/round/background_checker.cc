@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "base/capacities.h"
 #include "sim/os/simulation.h"
 #include "sim/steps/step.h"
 
@@ -98,9 +99,11 @@ void BackgroundChecker::check_differences(std::uint64_t id, const JobView& job) 
         if (id <= created_at_job_.at(partition)) continue;
         const bool was_copied = migration->is_copied || copied_.contains(partition);
         if (!was_copied || migration->rejected > 0 || world_.may_differ.contains(partition)) continue;
-        for (const auto& [table, key, whole_row, text] : job.differences) {
+        for (const auto& [table, key, whole_row, text, is_newer_on_shadow] : job.differences) {
             if (table != partition->table().full_name() || !partition->has_key(key)) continue;
-            if (whole_row && partition->was_blurred(*whole_row)) {
+            // A shadow that may have the only copy keeps its copied locks until a verify discards them.
+            const bool is_kept_lock = whole_row && is_newer_on_shadow && partition->may_have_expired(*whole_row);
+            if (is_kept_lock || (whole_row && partition->was_blurred(*whole_row))) {
                 world_.history.count_excuse("hidden_row_marker");
             } else {
                 world_.history.report({"unexplained_difference", "a verify found " + text, partition->name()});
@@ -123,7 +126,9 @@ void BackgroundChecker::update_explanations(bool has_seen_jobs) {
             continue;
         }
         shadowed_.insert(partition);
-        if (owner->rejected > 0) world_.may_differ.insert(partition);
+        // A verify cannot know the rows of spilled resyncs, and waits for them only while the replay advances.
+        const bool has_spilled = owner->pending > capacities().pending_window;
+        if (owner->rejected > 0 || has_spilled) world_.may_differ.insert(partition);
         if (!has_seen_jobs || owner->sync != "in_step") continue;
         copied_.insert(partition);
         if (is_calm && !owner->has_job && owner->pending == 0 && !partition->is_excused &&

@@ -129,6 +129,8 @@ void join_node(World& world, Dice& dice, Side side) {
     const bool streams = serves_rows(world, side) || !is_at_rest(world) || dice.percent(60);
     note(world, side, *node, streams ? "joins" : "joins without streaming");
     world.disturbances.mark_survivable();
+    // The empty replica and one that awaits a hint are a quorum without that write.
+    if (!streams && site.cluster().pending_writes() > 0) world.explain_differences();
     site.cluster().join(*node, streams ? Streaming::yes : Streaming::no);
     site.start();
     if (!streams) return await_new_rows(world);

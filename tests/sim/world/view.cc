@@ -55,6 +55,7 @@ MigrationView migration_of(const boost::json::value& json) {
 DifferenceView difference_of(const boost::json::value& json) {
     constexpr std::string_view kId = ", id=";
     DifferenceView difference{cli::text(json, "table"), cli::text(json, "key"), std::nullopt, serialize(json)};
+    difference.is_newer_on_shadow = cli::truth(json, "newer_on_shadow");
     if (const auto at = difference.key.find(kId); at != std::string::npos && cli::text(json, "column") == "-")
         difference.whole_row = std::stoi(difference.key.substr(at + kId.size()));
     return difference;

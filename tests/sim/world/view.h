@@ -17,6 +17,7 @@ struct DifferenceView {
     std::string key;
     std::optional<int> whole_row;  ///< its id, if only one cluster has the row
     std::string text;
+    bool is_newer_on_shadow = false;
 };
 
 struct JobView {
