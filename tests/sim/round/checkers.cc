@@ -237,8 +237,11 @@ void Checkers::check_shadows() {
         for (const auto* partition : world_.partitions_of(migration.name)) {
             // A job or a follow-up removes an unacknowledged write from the shadow cell by cell.
             const auto written = written_at_.find(partition);
-            const bool is_in_repair =
-                migration.has_job || (written != written_at_.end() && elapsed() - written->second < Millis(500));
+            // The repair after a crash begins a moment after the start.
+            const bool has_just_started =
+                world_.proxy_restarted_at && elapsed() < *world_.proxy_restarted_at + Millis(500);
+            const bool is_in_repair = migration.has_job || has_just_started ||
+                                      (written != written_at_.end() && elapsed() - written->second < Millis(500));
             if (partition->is_excused || (is_in_repair && partition->has_unknown_write())) continue;
             const auto stored = world_.site(shadow).cluster().read(partition->select());
             const auto wrong = stored ? partition->mismatch(partition->select(), stored.value(), elapsed())

@@ -113,11 +113,12 @@ CommandResult run_predicted(World& world, Dice& dice, Words words) {
     world.history.count("dry runs compared");
     // The application's requests go on, and may leave a write pending or a gate closed between the two.
     words.emplace_back("--dry-run");
-    // A server may also finish a view in that time, and Penumbra its own verify.
+    // A server may also finish a view in that time, and Penumbra its own verify or search for expired rows.
     const auto mentions = [text = predicted.output + predicted.errors](std::string_view phrase) {
         return text.find(phrase) != std::string::npos;
     };
-    const bool was_waiting = mentions(" is not built on ") || mentions("repairs the migration automatically");
+    const bool was_waiting = mentions(" is not built on ") || mentions("repairs the migration automatically") ||
+                             mentions("Wait until they have ended");
     const bool differs = result.status && predicted.status != result.status && !was_waiting;
     if (differs && (result.succeeded() || world.command(words).status == predicted.status)) {
         world.history.violate(
