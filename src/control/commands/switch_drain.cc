@@ -22,6 +22,8 @@ constexpr int kRoundsPerAttempt = 3;
 constexpr Nanos kShortRound = Millis(25);
 /// After a round with no more late rows, the same holds for them.
 constexpr std::size_t kFewLateRows = 16;
+/// Any write but an unconfirmed counter update ends sooner.
+constexpr Nanos kLongPending = Millis(500);
 constexpr Nanos kFirstBudget = Millis(75);
 /// The resync of a list takes about this many, with the drain before it.
 constexpr int kBudgetRoundTrips = 12;
@@ -51,7 +53,6 @@ SwitchDrain::SwitchDrain(const CoordinatorOptions& options, const Surroundings& 
       scope_(scope),
       move_(move),
       force_(force),
-      overdue_(Shard::here().clock().wall_micros()),
       rejected_before_(rejected()),
       patience_(Deadline::in(Shard::here().clock(),
                              force ? std::min(options.hold_timeout, options.drain_patience) : options.drain_patience)),
@@ -66,6 +67,10 @@ bool SwitchDrain::has_pending_from(WallMicros time) const {
     return awaited_entries(pending) > 0 && pending.oldest_waiting_at != 0 && pending.oldest_waiting_at <= time;
 }
 
+bool SwitchDrain::has_pending_for(Nanos age) const {
+    return has_pending_from(Shard::here().clock().wall_micros() - std::chrono::duration_cast<Micros>(age).count());
+}
+
 Task<void> SwitchDrain::await_pending() {
     const auto mark = Shard::here().clock().wall_micros();
     const auto has_caught_up = [this, mark] { return !has_pending_from(mark); };
@@ -78,7 +83,6 @@ Task<void> SwitchDrain::await_pending() {
         // A repair requires a moment without a write to its row, and a hot row may always have a slow one.
         if (!INJECT("control.switch_awaits_quiet_row")) mode_.slow_writes = proxy::SlowWrites::time_out;
         patience_.at = std::max(patience_.at, clock.now() + options_.drain_patience);
-        if (!INJECT("control.switch_insists_on_later_write")) overdue_ = mark;
         co_await surroundings_.data_plane.set_catch_up(scope_, mode_);
     }
     co_await changed.wait_until(patience_, has_caught_up, &stop_);
@@ -113,18 +117,12 @@ Task<void> SwitchDrain::await_list_batches() {
     }
 }
 
-/// Any write but an unconfirmed counter update ends within milliseconds.
-bool SwitchDrain::has_long_pending() const {
-    constexpr Micros kLong = Millis(500);
-    return has_pending_from(Shard::here().clock().wall_micros() - kLong.count());
-}
-
 /// A counter update that the shadow did not confirm stays pending for seconds, and the next one may follow before it
 /// ends. None can follow while the shadow gets the updates by resyncs.
 Task<void> SwitchDrain::defer_counters() {
     const auto pending = surroundings_.owed.of(*move_.creditor(), scope_);
     const bool is_needed =
-        pending.tagged(sync::tag::kAtRisk) > pending.tagged(sync::tag::kReordered) && has_long_pending();
+        pending.tagged(sync::tag::kAtRisk) > pending.tagged(sync::tag::kReordered) && has_pending_for(kLongPending);
     if (!is_needed || force_ || mode_.defers_counters_for || INJECT("control.switch_awaits_quiet_counters")) co_return;
     mode_.defers_counters_for = move_.creditor();
     // The last such update may have to wait for the resync of an earlier one of its row.
@@ -134,7 +132,7 @@ Task<void> SwitchDrain::defer_counters() {
 
 /// The resyncs of deferred updates can time out too, and `on-shadow-failure: strict` defers none.
 Task<void> SwitchDrain::refuse_counters() {
-    const bool is_needed = attempt_ > kPatientAttempts && mode_.defers_counters_for && has_long_pending();
+    const bool is_needed = attempt_ > kPatientAttempts && mode_.defers_counters_for && has_pending_for(kLongPending);
     if (!is_needed || mode_.refuses_counters || INJECT("control.switch_awaits_quiet_repairs")) co_return;
     mode_.refuses_counters = true;
     patience_ = Deadline::in(Shard::here().clock(), 2 * options_.drain_patience);
@@ -199,8 +197,8 @@ Task<void> SwitchDrain::catch_up() {
         co_await await_pending();
         if (appended.value() <= kFewLateRows) break;
     }
-    // Its resync may only lack a moment without writes to its row, so it gets one short hold.
-    is_stuck_ = !force_ && has_pending_from(overdue_);
+    // A write that has outlasted the patience may only lack a quiet moment of its row, so it gets one short hold.
+    is_stuck_ = !force_ && has_pending_for(options_.drain_patience) && !INJECT("control.switch_insists_on_stuck_write");
     if (is_stuck_) attempt_ = kPatientAttempts + 1;
 }
 

@@ -37,7 +37,7 @@ class SwitchDrain {
     /// Returns false at the deadline.
     Task<bool> await_batches(Deadline by);
     Task<void> await_list_batches();
-    bool has_long_pending() const;
+    bool has_pending_for(Nanos age) const;
     Task<void> defer_counters();
     Task<void> refuse_counters();
     /// Returns the number of resyncs that it has appended.
@@ -54,7 +54,6 @@ class SwitchDrain {
     const routing::ScopeId scope_;
     const Move move_;
     const bool force_;
-    WallMicros overdue_;  ///< A write that was pending at this time has had the whole patience.
     const std::uint64_t rejected_before_;
     Deadline patience_;
     int attempt_;
