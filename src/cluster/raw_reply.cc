@@ -7,9 +7,12 @@
 
 namespace penumbra::cluster {
 
+bool is_result(const Bytes& reply) {
+    return reply.size() > cql::kOpcodeAt && reply[cql::kOpcodeAt] == static_cast<Byte>(cql::Opcode::result);
+}
+
 bool is_result(const Result<Bytes>& reply) {
-    return reply && reply.value().size() > cql::kOpcodeAt &&
-           reply.value()[cql::kOpcodeAt] == static_cast<Byte>(cql::Opcode::result);
+    return reply && is_result(reply.value());
 }
 
 bool is_surely_refused(const Result<Bytes>& reply) {

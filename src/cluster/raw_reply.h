@@ -12,6 +12,7 @@
 namespace penumbra::cluster {
 
 /// The cluster did what it was asked.
+bool is_result(const Bytes& reply);
 bool is_result(const Result<Bytes>& reply);
 
 /// It did nothing: refused by the server, or sent nowhere.

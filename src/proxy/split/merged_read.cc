@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "base/inject.h"
+#include "cluster/raw_reply.h"
 #include "cql/types/scalars.h"
 #include "proxy/client/backend_reply.h"
 #include "proxy/client/paging.h"
@@ -168,9 +169,7 @@ Task<std::optional<SplitResponse>> read_in_step(SplitRequest* request, Side side
     if (!in_step) co_return std::nullopt;
     const auto sent_at = Shard::here().clock().now();
     auto response = co_await read_one_cluster(request, side);
-    const auto frame = cql::view_frame(response.frame, cql::Direction::response);
-    const bool has_rows = frame && frame.value().header.opcode == cql::Opcode::result;
-    request->starts_over |= has_rows && may_have_skipped_write(*request, side, sent_at);
+    request->starts_over |= cluster::is_result(response.frame) && may_have_skipped_write(*request, side, sent_at);
     co_return response;
 }
 
