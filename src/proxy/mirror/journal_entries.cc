@@ -29,7 +29,7 @@ std::optional<std::int64_t> first_expiry(const ClientRequest& request, const Wri
     }
     if (!least) return std::nullopt;
     const auto& clock = Shard::here().clock();
-    const Nanos age = outcome.sent_at == SteadyTime() ? Nanos(0) : clock.now() - outcome.sent_at;
+    const Nanos age = outcome.primary.sent_at == SteadyTime() ? Nanos(0) : clock.now() - outcome.primary.sent_at;
     return clock.wall_micros() + std::chrono::duration_cast<Micros>(*least - age - kMargin).count();
 }
 
@@ -189,7 +189,7 @@ void JournalEntries::add_hidden_writes(Entries& entries, sync::ElementTimes elem
                                        Timestamps& timestamps) {
     const auto accepted = outcome_.acceptance.value();
     // The timestamp is from before the Paxos round, so that every later write wins.
-    const auto elapsed = std::chrono::duration_cast<Micros>(now - outcome_.sent_at).count();
+    const auto elapsed = std::chrono::duration_cast<Micros>(now - outcome_.primary.sent_at).count();
     const auto before_paxos = [&] { return timestamps.next() - elapsed; };
     for (const auto& piece : request_.pieces) {
         std::vector<sync::EffectWrite> plain;  // by part, without the condition

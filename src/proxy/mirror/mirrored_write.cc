@@ -118,7 +118,6 @@ MergeStep MirroredWrite::ask_merge_rule() const {
 
 WriteOutcome MirroredWrite::outcome() const {
     WriteOutcome made{.primary = primary_.result(),
-                      .sent_at = primary_.sent_at(),
                       .has_response = !response_.kept().empty(),
                       .is_refused_for_good = is_refused_for_good(),
                       .acceptance = acceptance_of(request_, primary_.result())};

@@ -192,7 +192,7 @@ void PendingEntries::append_statement(PendingForm form, const WriteOutcome& outc
     // The primary began to count the TTLs when it got the write, and the shadow may have taken seconds to fail.
     const auto& clock = Shard::here().clock();
     const bool is_dated = !has_effect && !INJECT("proxy.date_write_at_append");
-    const auto age = std::chrono::duration_cast<Micros>(clock.now() - outcome.sent_at).count();
+    const auto age = std::chrono::duration_cast<Micros>(clock.now() - outcome.primary.sent_at).count();
     const auto written_at = is_dated ? std::optional(clock.wall_micros() - age) : std::nullopt;
     for (const auto scope : scopes) {
         Bytes with_effect;

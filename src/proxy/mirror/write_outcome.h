@@ -16,7 +16,6 @@ class ConditionalWrite;
 struct WriteOutcome {
     LegResult primary = {};
     LegResult shadow = {};
-    SteadyTime sent_at = {};    ///< to the primary
     bool has_response = false;  ///< the primary has responded, possibly with an error
     /// The primary refused the statement itself, as for a guardrail or a missing permission.
     bool is_refused_for_good = false;
