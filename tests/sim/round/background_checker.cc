@@ -65,7 +65,7 @@ void BackgroundChecker::check() {
 
 void BackgroundChecker::check_decoy() {
     const auto decoy = world_.decoy();
-    if (decoy.tables.empty() && world_.is_cluster_rebuilt) return;
+    if (decoy.tables.empty() && !world_.rebuilt.empty()) return;
     // A power loss or a change of the ring may take rows, as it does in any keyspace.
     const bool may_lose_rows = world_.has_lost_tombstones || world_.features.has(Feature::spare_nodes);
     if (decoy.tables != world_.first_decoy.tables || (decoy.rows != world_.first_decoy.rows && !may_lose_rows))

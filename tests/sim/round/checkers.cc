@@ -181,7 +181,7 @@ std::string_view Checkers::excuse_of_error(const Suspicion& suspicion) {
     const auto is_lost = [&](const Partition* partition) { return lacks(world_.authority_of(*partition), partition); };
     if (partitions.size() > 1 && std::ranges::all_of(routing::kSides, lacks_a_table)) return "batch_without_cluster";
     const bool meets_replaced_cluster = violation.text.find("has the host id") != std::string::npos;
-    if (world_.is_cluster_rebuilt && partitions.size() > 1 && meets_replaced_cluster) return "scan_without_cluster";
+    if (!world_.rebuilt.empty() && partitions.size() > 1 && meets_replaced_cluster) return "scan_without_cluster";
     if (world_.has_lost_disk && std::ranges::any_of(partitions, is_lost)) return "change_lost_with_disk";
     if (is_refused_after_cleanup(world_, previous_view_, violation, *partitions.front()))
         return "old_write_after_cleanup";

@@ -182,7 +182,7 @@ bool Round::recover() {
     }
     world_.disturbances.await_calm();
     checkers_.check();
-    if (world_.is_cluster_rebuilt && !adopt_rebuilt()) return false;
+    if (!world_.rebuilt.empty() && !adopt_rebuilt()) return false;
     for (const auto& rollout : world_.view.rollouts) {
         if (rollout.state == "running" || rollout.state == "paused") world_.command({"rollout", "cancel", rollout.id});
     }

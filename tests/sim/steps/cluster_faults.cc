@@ -173,8 +173,7 @@ void rebuild(World& world, Dice& dice, Side side) {
         world.site(side).try_execute(statement);
     world.give_up(side);
     world.older_files = {};
-    world.is_cluster_rebuilt = true;
-    world.is_source_rebuilt |= side == Side::source;
+    world.rebuilt.insert(side);
     begin_outage(world, dice, side, [&world, side, at = elapsed()] { restart_damaged(world, side, at); });
 }
 

@@ -27,7 +27,7 @@ bool Habits::Habit::is_allowed_on(World& world, routing::Side side) const {
 bool Habits::Habit::is_unknown_to_stand_in(World& world, const Error& error) const {
     using routing::Side;
     return has_code(error, cql::ErrorCode::bad_credentials) && world.authority_of(*partition) == Side::source &&
-           (world.view.state_of(Side::source) != "up" || world.is_source_rebuilt) &&
+           (world.view.state_of(Side::source) != "up" || world.rebuilt.contains(Side::source)) &&
            !world.site(Side::target).cluster().accepts_login(user, world.application.login_of(user)->password);
 }
 

@@ -315,7 +315,7 @@ void change_replication(World& world, Dice& dice) {
 Step node_step(std::string_view name, int percent, int weight, Feature feature, NodeChange change) {
     const auto is_possible = [feature](World& world) {
         return world.features.has(Feature::replicas) && world.features.has(feature) && is_healthy(world) &&
-               !world.is_cluster_rebuilt && world.application.replication_factor == 3;
+               world.rebuilt.empty() && world.application.replication_factor == 3;
     };
     const auto run = [change](World& world, Dice& dice) {
         world.older_files = {};  // The files of another ring would be another fault.

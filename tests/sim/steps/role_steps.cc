@@ -104,8 +104,8 @@ void lock_out_service(World& world, Dice& dice) {
 
 Steps role_steps() {
     const auto has_logins = [](World& world) {
-        return world.features.has(Feature::logins) && world.is_view_fresh && !world.retired &&
-               !world.is_cluster_rebuilt && !world.disturbances.has_fault("penumbra");
+        return world.features.has(Feature::logins) && world.is_view_fresh && !world.retired && world.rebuilt.empty() &&
+               !world.disturbances.has_fault("penumbra");
     };
     const auto has_room = [has_logins](World& world) {
         return has_logins(world) && services_of(world).size() < 3 && !world.application.tables.in_use().empty();

@@ -25,7 +25,7 @@ bool has_plain_columns(World& /*world*/, const AppTable& table) {
 
 /// A rebuilt cluster serves nothing until it is adopted, also no new table.
 bool awaits_adoption(const World& world) {
-    return world.is_cluster_rebuilt && !world.view.are_both_up();
+    return !world.rebuilt.empty() && !world.view.are_both_up();
 }
 
 void create_table(World& world, Dice& dice) {
@@ -181,7 +181,7 @@ Step table_step(std::string_view name, int percent, int weight, TableTest test,
 Steps schema_steps() {
     const auto has_room = [](World& world) { return world.application.tables.in_use().size() < 9; };
     const auto can_load = [has_room](World& world) {
-        return has_room(world) && is_healthy(world) && !world.is_cluster_rebuilt && !world.view.has_running_rollout();
+        return has_room(world) && is_healthy(world) && world.rebuilt.empty() && !world.view.has_running_rollout();
     };
     const TableTest has_no_view = [](World&, const AppTable& table) { return !table.has_view; };
     const TableTest can_rename = [](World&, const AppTable& table) {

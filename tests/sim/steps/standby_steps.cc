@@ -33,7 +33,7 @@ void lose_primary(World& world, Dice& dice) {
 
 Steps standby_steps() {
     const auto has_none = [](World& world) { return world.is_view_fresh && world.view.migrations.empty(); };
-    const auto has_both = [](World& world) { return !world.retired && !world.is_cluster_rebuilt; };
+    const auto has_both = [](World& world) { return !world.retired && world.rebuilt.empty(); };
     return {
         {"standby_begins", 0, 0, has_none, begin_standby},
         {"primary_lost", 0, 0, has_both, lose_primary, {}, Step::Traffic::waits},

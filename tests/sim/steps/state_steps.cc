@@ -218,7 +218,7 @@ std::vector<Partition*> witnesses_of_moves(World& world) {
 bool can_lose_state(World& world) {
     const auto is_at_an_end = [](const MigrationView& one) { return !one.is_shadowed(); };
     const auto has = [&world](Feature feature) { return world.features.has(feature); };
-    return is_settled(world) && is_at_rest(world) && !world.is_cluster_rebuilt && !world.retired &&
+    return is_settled(world) && is_at_rest(world) && world.rebuilt.empty() && !world.retired &&
            !world.features.is_never_quiet() && !world.has_default_ttls &&
            std::ranges::none_of(std::array{Feature::cold_table, Feature::old_timestamps, Feature::future_timestamps,
                                            Feature::skewed_clocks},

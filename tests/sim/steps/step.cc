@@ -83,7 +83,7 @@ const Step& step_named(std::string_view name) {
 }
 
 bool is_at_rest(World& world) {
-    return is_healthy(world) && !world.is_cluster_rebuilt && !world.view.has_running_rollout() &&
+    return is_healthy(world) && world.rebuilt.empty() && !world.view.has_running_rollout() &&
            std::ranges::none_of(world.view.migrations, &MigrationView::has_job);
 }
 

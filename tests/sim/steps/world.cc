@@ -260,7 +260,7 @@ void World::supervise() {
     for (const auto& exit : deployment.supervise()) {
         history.note(exit);
         // Penumbra refuses to start with a rebuilt source unless a migration can do without it.
-        if (disturbances.was_calm_since(since) && !is_cluster_rebuilt) history.violate({"needless_exit", exit});
+        if (disturbances.was_calm_since(since) && rebuilt.empty()) history.violate({"needless_exit", exit});
         disturbances.mark();
     }
 }

@@ -127,8 +127,7 @@ class World {
     bool has_backup = false;
     std::optional<routing::Side> retired;
     std::optional<Nanos> thawed_at;  ///< the end of a proxy's last long freeze
-    bool is_cluster_rebuilt = false;
-    bool is_source_rebuilt = false;
+    std::set<routing::Side> rebuilt;
     bool has_lost_tombstones = false;  ///< a cluster has returned without its last writes
     bool has_lost_disk = false;        ///< of a proxy, with its pending schema changes
     bool is_restoring = false;         ///< `undo restore` runs, which may change an authority
