@@ -4,9 +4,11 @@
 #include <utility>
 
 #include "base/inject.h"
+#include "cql/protocol/error_phrases.h"
 #include "sync/evidence/recent_writes.h"
 #include "sync/io/requester.h"
 #include "sync/pending/owed_frame.h"
+#include "sync/pending/renamed_keys.h"
 #include "sync/replay/fact_finder.h"
 
 namespace penumbra::sync {
@@ -135,12 +137,31 @@ Task<Result<Acceptance>> Executor::transmit(Transmission* request) {
     co_return sent;
 }
 
+/// The write may be older than a RENAME, and no resync replaces the INSERT of a lock. A primary keeps its refusal,
+/// because it would also refuse a later DELETE of the row.
+Task<std::optional<Statement>> Executor::with_present_names(const Transmission* request) const {
+    const auto scope = context_.control.scope(request->item->scope());
+    if (!scope || scope->primary == request->to) co_return std::nullopt;
+    const auto& clock = Shard::here().clock();
+    const auto schema = co_await session(request->to).schema_as_of(clock.now(), Deadline::in(clock, request->timeout));
+    if (!schema) co_return std::nullopt;
+    co_return with_renamed_keys(*request->statement, *schema.value());
+}
+
 Task<StepOutcome> Executor::send(RunningStep step) {
     auto statement = read_statement(context_.journal, step.item());
     if (!statement) co_return outcome_of(statement.error());
     if (step.queued->acceptance) statement.value().acceptance = step.queued->acceptance;
     auto request = transmission(step.item(), statement.value(), context_.side);
-    const auto sent = co_await transmit(&request);
+    auto sent = co_await transmit(&request);
+    if (!sent && cql::reports_unknown_name(sent.error().what) && !INJECT("sync.replay_former_key_names")) {
+        const auto renamed = co_await with_present_names(&request);
+        if (renamed) {
+            auto again = transmission(step.item(), *renamed, context_.side);
+            sent = co_await transmit(&again);
+            request.visible_for = again.visible_for;
+        }
+    }
     // An expired write stays pending while it is visible, so a switch or a failover waits for its end.
     co_return sent ? StepOutcome{.delay = request.visible_for} : outcome_of(sent.error());
 }

@@ -62,6 +62,7 @@ class Executor {
     const GuardedSession& session(routing::Side side) const;
     Transmission transmission(const Item& item, const Statement& statement, routing::Side to) const;
     Result<Statement> with_remaining_ttls(const Transmission& request, TtlState* ttls) const;
+    Task<std::optional<Statement>> with_present_names(const Transmission* request) const;
     Result<WritePermit> permit(const Transmission& request) const;
     Task<Result<Acceptance>> exchange(const Transmission* request, const GuardedSession* to, Statement statement);
     Task<void> expect_late_expiry(const Transmission* request);

@@ -8,6 +8,7 @@
 
 #include "sim/application/mutations.h"
 #include "sim/os/network.h"
+#include "sim/os/simulation.h"
 #include "sim/scenarios/scenario.h"
 #include "sim/scenarios/users.h"
 
@@ -258,6 +259,34 @@ TEST(PendingWrites, APendingRenameOfAFieldWaitsForOlderWrites) {
         succeed(world, {"failover", "acme", "--to", "target"});
         EXPECT_EQ(scenario.migration("acme").at_risk_listed, 0);
         EXPECT_TRUE(world.is_right_on(Side::target, partition));
+    });
+}
+
+TEST(PendingWrites, APendingLockSurvivesARenameOfItsKey) {
+    Scenario::play({}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        ASSERT_EQ(
+            world.session.send_ddl("CREATE TABLE shop.locks (tenant_id text, id int, PRIMARY KEY (tenant_id, id))"),
+            Outcome::applied);
+        scenario.begin("acme", Phase::shadow_sync);
+        Client client(scenario.deployment().contact_points());
+        const std::string lock = "INSERT INTO shop.locks (tenant_id, id) VALUES ('acme', 1) USING TTL ";
+        ASSERT_TRUE(client.execute({lock + "30"}));
+        // A resync finds no difference after a renewal.
+        auto& target = world.site(Side::target).cluster();
+        for (const auto node : world.site(Side::target).members()) target.overload(node, Millis(100));
+        const auto expiry = elapsed() + Seconds(60);
+        ASSERT_TRUE(client.execute({lock + "60"}));
+        std::this_thread::sleep_for(Millis(101));
+        ASSERT_EQ(scenario.migration("acme").pending, 1);
+        ASSERT_EQ(world.session.send_ddl("ALTER TABLE shop.locks RENAME id TO name"), Outcome::applied);
+        await_in_step(scenario);
+
+        const auto locks = [&target] { return target.read("SELECT name FROM shop.locks").value().rows.size(); };
+        std::this_thread::sleep_for(expiry - Seconds(2) - elapsed());
+        EXPECT_EQ(locks(), 1U);
+        std::this_thread::sleep_for(Seconds(4));
+        EXPECT_EQ(locks(), 0U);
     });
 }
 
