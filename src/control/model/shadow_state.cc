@@ -177,6 +177,8 @@ class Transition {
     /// Samples find empty replicas, but they skip a table that is wholly in doubt. The verify of a first copy is
     /// exempt, because workers take no verify at ALL. The samples after it find a replica that lacks the copied rows.
     void operator()(const event::ShadowRingChanged& /*change*/) {
+        // The next copy does not write a list or counter that a quorum has from an earlier attempt.
+        sync_.has_uneven_replicas |= migration_.phase == Phase::source_only;
         if (!sync_.full_verify && copy_.state != CopyState::none) return;
         sync_.doubts.update([](Doubt& one) { one.is_of_replicas |= has_whole_table(one.rows); });
     }

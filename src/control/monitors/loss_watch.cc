@@ -28,6 +28,11 @@ std::string_view name_of(sync::Finding::Finder finder) {
     return {};
 }
 
+/// A cancel leaves its rows on the target.
+bool was_cancelled(const Migration& migration) {
+    return migration.phase == routing::Phase::source_only && migration.last_switch;
+}
+
 }  // namespace
 
 void LossWatch::poll() {
@@ -59,7 +64,8 @@ void LossWatch::see_ring(Side side) {
     ring.changed_at = clock.wall_micros();
     watched.ring_is_new_until = clock.now() + kExplainsFor;
     for (const auto& [id, migration] : book_.all()) {
-        if (!migration.sync.doubts.empty() && routing::primary_of(migration.phase) != side &&
+        const bool has_earlier_rows = was_cancelled(migration) && !INJECT("control.ignore_ring_after_cancel");
+        if ((!migration.sync.doubts.empty() || has_earlier_rows) && routing::primary_of(migration.phase) != side &&
             !INJECT("control.verify_new_ring_at_quorum"))
             book_.note(id, event::ShadowRingChanged{});
     }
@@ -81,9 +87,8 @@ void LossWatch::see_replication(Side side) {
     const auto why = fmt::format("the {} has new replicas of {}", routing::to_string(side), fmt::join(raised, ", "));
     std::size_t affected = 0;
     for (const auto& [id, migration] : book_.all()) {
-        // A cancel leaves its rows on the target.
-        const bool was_cancelled = migration.phase == routing::Phase::source_only && migration.last_switch;
-        if (!(routing::is_shadowed(migration.phase) || was_cancelled) || routing::primary_of(migration.phase) == side)
+        if (!(routing::is_shadowed(migration.phase) || was_cancelled(migration)) ||
+            routing::primary_of(migration.phase) == side)
             continue;
         affected += doubt_keyspaces(migration, raised, why) ? 1 : 0;
     }
