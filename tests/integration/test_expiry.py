@@ -94,6 +94,27 @@ def test_a_write_older_than_gc_grace_is_resynced(penumbra, connect, both, keyspa
 
 
 @pytest.mark.slow
+def test_a_pending_renewal_of_a_lock_survives_a_rename(penumbra, connect, both, keyspace, target) -> None:
+    create_tables(both, "CREATE TABLE locks (tenant text, id int, PRIMARY KEY (tenant, id))")
+    with behind_relay(target) as (relayed, relay):
+        process = penumbra(*FLAGS, target=relayed)
+        move(process, keyspace, "acme", "shadow_sync")
+        app = connect(process)
+        take = app.prepare(f"INSERT INTO {keyspace}.locks (id, tenant) VALUES (?, ?) USING TTL ?")
+        app.execute(take, (1, "acme", 3600))
+        relay.set("cut")
+        app.execute(take, (1, "acme", 20))
+        for session in both:
+            session.execute("ALTER TABLE locks RENAME id TO name")
+        relay.set("open")
+        process.settled()
+        assert process.http("GET", "/v1/set-aside")[1]["set_aside"] == []
+        process.kill9()
+    assert rows(both[1], "SELECT name FROM locks") == [(1,)]
+    eventually(lambda: rows(both[1], "SELECT name FROM locks") == [], "the lock expires as renewed", 30)
+
+
+@pytest.mark.slow
 def test_a_short_gc_grace_on_the_target_closes_a_gate(penumbra, both, keyspace) -> None:
     create_tables(both, SESSIONS)
     both[1].execute("ALTER TABLE sessions WITH gc_grace_seconds = 10")
