@@ -1,6 +1,6 @@
 // Commands for several migrations that the API takes one at a time. A refusal of one does not stop the others.
 
-import { useEffect, useRef, useState } from "preact/hooks";
+import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 
 import { api, ApiError } from "../api/client.js";
 import type { Severity } from "../api/types.js";
@@ -20,7 +20,8 @@ type Step = (name: string) => Promise<string>;
 function useSeries(): [Outcome[] | null, (names: string[], step: Step) => Promise<Outcome[]>] {
   const [outcomes, setOutcomes] = useState<Outcome[] | null>(null);
   const isOpen = useRef(true);
-  useEffect(() => () => { isOpen.current = false; }, []);
+  // Preact cleans up a plain effect only after the next paint. Another step could start before that.
+  useLayoutEffect(() => () => { isOpen.current = false; }, []);
   return [outcomes, async (names, step) => {
     const ended: Outcome[] = [];
     setOutcomes([]);

@@ -60,12 +60,12 @@ export function Dialog({ title, submit, children }: { title: string; submit?: Su
 }
 
 type FieldProps = { label: string; value: string; onValue: (value: string) => void } &
-  Pick<InputHTMLAttributes, "min" | "max" | "step" | "placeholder" | "maxLength"> & { type?: "text" | "number" };
+  Pick<InputHTMLAttributes, "min" | "max" | "step" | "placeholder" | "maxLength"> & ({ type?: "text" } | { type: "number" });
 
-export function Field({ label, onValue, type = "text", ...attributes }: FieldProps) {
+export function Field({ label, onValue, ...attributes }: FieldProps) {
   return (
     <label>{label}
-      <input type={type} autocomplete="off" spellcheck={false} {...attributes} onInput={({ currentTarget }) => onValue(currentTarget.value)} />
+      <input type="text" autocomplete="off" spellcheck={false} {...attributes} onInput={({ currentTarget }) => onValue(currentTarget.value)} />
     </label>
   );
 }
