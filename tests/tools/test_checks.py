@@ -28,7 +28,7 @@ def run(*command, **environment):
 def project(tmp_path):
     """A project of two sources with the real lint."""
     shutil.copytree(ROOT / "tools", tmp_path / "tools")
-    for name in (".clang-tidy", ".clang-format"):
+    for name in (".clang-tidy", ".clang-format", ".python-version"):
         shutil.copy(ROOT / name, tmp_path)
     (tmp_path / "src/m").mkdir(parents=True)
     for name in "ab":

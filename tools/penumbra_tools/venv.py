@@ -8,36 +8,45 @@ import shutil
 import subprocess
 import sys
 import tempfile
-import venv
 from pathlib import Path
 
 from .common import ToolError, cache_dir, file_lock
 
-REQUIREMENTS = Path(__file__).resolve().parents[2] / "tests" / "requirements.txt"
+ROOT = Path(__file__).resolve().parents[2]
+REQUIREMENTS = ROOT / "tests" / "requirements.txt"
+# cassandra-driver and lz4 have no build for Python 3.15, so the environments do not use the caller's Python.
+PYTHON = "python" + (ROOT / ".python-version").read_text().strip()
 
 
 def environment(*lists: Path) -> Path:
     """The environment's directory, made on first use. A changed list of requirements gets a directory of its own, so an
     environment is never altered while someone runs from it. `lists`: what to install, instead of REQUIREMENTS."""
     lists = lists or (REQUIREMENTS,)
-    key = hashlib.sha256(b"".join(one.read_bytes() for one in lists) + sys.version.encode()).hexdigest()[:16]
+    key = hashlib.sha256(b"".join(one.read_bytes() for one in lists) + PYTHON.encode()).hexdigest()[:16]
     root = cache_dir() / "venv"
     home = root / key
     done = home / "complete"  # Written last: an installation that was cut short is not taken for one that ended.
-    if done.exists():
+    interpreter = home / "bin" / "python"  # This link dangles after its Python was removed.
+    if done.exists() and interpreter.exists():
         return home
     with file_lock(root / f"{key}.lock"):
-        if done.exists():
+        if done.exists() and interpreter.exists():
             return home
         shutil.rmtree(home, ignore_errors=True)
         _say(f"creating the Python environment for {' and '.join(one.name for one in lists)} in {home}")
-        try:
-            venv.create(home, with_pip=True)
-        except subprocess.CalledProcessError as error:
-            raise ToolError(f"python3 -m venv failed ({error}): install python3-venv (tools/setup does)") from None
+        _create(home)
         _pip(home, lists)
         done.touch()
     return home
+
+
+def _create(home: Path) -> None:
+    try:
+        # A version manager selects the interpreter by the .python-version of the working directory.
+        subprocess.run([PYTHON, "-m", "venv", home.absolute()], cwd=ROOT, stdout=sys.stderr, check=True)
+    except (FileNotFoundError, subprocess.CalledProcessError) as error:
+        raise ToolError(f"{PYTHON} -m venv failed ({error}): install {PYTHON} with its venv module "
+                        f"(tools/toolchain does)") from None
 
 
 def _pip(home: Path, lists: tuple[Path, ...]) -> None:
