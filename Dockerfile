@@ -2,8 +2,12 @@
 # docs/install.md has the `docker run` line.
 FROM debian:12 AS build
 WORKDIR /src
-COPY tools/packages.txt tools/setup tools/
-RUN tools/setup build
+# The program requires the glibc that it was built with. So the build uses an old Debian with a new compiler.
+COPY --from=mambaorg/micromamba:2 /bin/micromamba /usr/local/bin/
+COPY tools/packages.txt tools/setup tools/toolchain tools/
+COPY .python-version ./
+RUN tools/setup build && tools/toolchain /opt/toolchain
+ENV PATH=/opt/toolchain/bin:$PATH
 COPY . .
 # 1 builds with a profile, as a release does.
 ARG PENUMBRA_TRAIN=0

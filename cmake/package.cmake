@@ -48,16 +48,13 @@ endif()
 set(sbom ${staged}/sbom.cdx.json)
 set(licences ${staged}/third-party-licences.txt)
 set(parts ${PENUMBRA_ARCHIVES})
-foreach(library libstdc++.a libgcc.a)
-  execute_process(COMMAND ${CMAKE_CXX_COMPILER} -print-file-name=${library} OUTPUT_VARIABLE file OUTPUT_STRIP_TRAILING_WHITESPACE)
-  list(APPEND parts ${file})
-endforeach()
 foreach(header boost/version.hpp CLI/CLI.hpp fmt/format.h spdlog/spdlog.h)
   find_file(PENUMBRA_HEADER_${header} ${header} REQUIRED)
   list(APPEND parts ${PENUMBRA_HEADER_${header}})
 endforeach()
 add_custom_command(OUTPUT ${sbom} ${licences} DEPENDS penumbra tools/sbom web/package-lock.json VERBATIM COMMENT "List of dependencies"
-  COMMAND python3 ${CMAKE_SOURCE_DIR}/tools/sbom ${parts} --version ${PROJECT_VERSION} --out ${sbom} --licences ${licences})
+  COMMAND python3 ${CMAKE_SOURCE_DIR}/tools/sbom ${parts} --version ${PROJECT_VERSION} --gcc ${CMAKE_CXX_COMPILER_VERSION}
+    --out ${sbom} --licences ${licences})
 add_custom_target(penumbra_sbom ALL DEPENDS ${sbom})
 install(FILES ${sbom} ${licences} DESTINATION ${CMAKE_INSTALL_DOCDIR})
 

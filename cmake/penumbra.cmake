@@ -19,8 +19,8 @@ target_include_directories(penumbra_options INTERFACE ${CMAKE_SOURCE_DIR}/src)
 target_compile_options(penumbra_options INTERFACE
   -Wall -Wextra -Wpedantic -Wshadow -Wnon-virtual-dtor -Woverloaded-virtual -Wimplicit-fallthrough $<$<BOOL:${PENUMBRA_WERROR}>:-Werror>
   -fno-omit-frame-pointer -fno-strict-aliasing
-  $<$<CXX_COMPILER_ID:GNU>:-fcoroutines;-Wno-missing-field-initializers>
-  $<$<CXX_COMPILER_ID:Clang>:-Wno-missing-field-initializers;-Wno-gnu-statement-expression>)
+  $<$<CXX_COMPILER_ID:GNU>:-Wno-missing-field-initializers>
+  $<$<CXX_COMPILER_ID:Clang>:-Wno-missing-field-initializers;-Wno-gnu-statement-expression;-Wno-c2y-extensions>)
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   # Both are wrong about std::variant, std::string and coroutine frames in GCC 12 once things are inlined (GCC bugs 105562, 105329).
   target_compile_options(penumbra_options INTERFACE -Wno-maybe-uninitialized -Wno-restrict)
@@ -78,8 +78,7 @@ if(PENUMBRA_SHIP)
 endif()
 
 find_program(PENUMBRA_MOLD mold)
-if(PENUMBRA_MOLD AND CMAKE_BUILD_TYPE STREQUAL "RelWithDebInfo" AND NOT PENUMBRA_SHIP AND NOT CMAKE_CROSSCOMPILING
-    AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 12.1)
+if(PENUMBRA_MOLD AND CMAKE_BUILD_TYPE STREQUAL "RelWithDebInfo" AND NOT PENUMBRA_SHIP AND NOT CMAKE_CROSSCOMPILING)
   target_link_options(penumbra_options INTERFACE -fuse-ld=mold)  # The tests are about thirty programs.
 endif()
 

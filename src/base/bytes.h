@@ -31,25 +31,16 @@ bool equal(BytesView a, BytesView b);
 std::string to_hex(BytesView bytes);
 Result<Bytes> from_hex(std::string_view hex);
 
-/// The bytes of a number the other way round, as one instruction: a loop over them is not folded into one by -O2.
-template <class T>
-T byte_swapped(T value) {
-    if constexpr (sizeof(T) == 8) return static_cast<T>(__builtin_bswap64(static_cast<std::uint64_t>(value)));
-    if constexpr (sizeof(T) == 4) return static_cast<T>(__builtin_bswap32(static_cast<std::uint32_t>(value)));
-    if constexpr (sizeof(T) == 2) return static_cast<T>(__builtin_bswap16(static_cast<std::uint16_t>(value)));
-    return value;
-}
-
 /// Big-endian loads and stores at an address that need not be aligned (the CQL wire order).
 template <class T>
 T load_be(const Byte* at) {
     T value;
     std::memcpy(&value, at, sizeof value);
-    return std::endian::native == std::endian::little ? byte_swapped(value) : value;
+    return std::endian::native == std::endian::little ? std::byteswap(value) : value;
 }
 template <class T>
 void store_be(Byte* at, T value) {
-    if constexpr (std::endian::native == std::endian::little) value = byte_swapped(value);
+    if constexpr (std::endian::native == std::endian::little) value = std::byteswap(value);
     std::memcpy(at, &value, sizeof value);
 }
 

@@ -116,7 +116,7 @@ Task<void> Cluster::stop() {
     connection_.drop();
     for (auto& one : shards_) {
         auto* slot = &one;
-        UniqueFunction<Task<Unit>()> stop_it = [slot] { return stop_pool(&slot->pool); };
+        std::move_only_function<Task<Unit>()> stop_it = [slot] { return stop_pool(&slot->pool); };
         co_await run_on<Unit>(*one.shard, std::move(stop_it));
     }
 }
@@ -333,7 +333,7 @@ Task<void> Cluster::on_schema_loaded(cql::SchemaPtr schema) {
 }
 
 Task<Result<cql::SchemaPtr>> Cluster::schema_anew() {
-    UniqueFunction<Task<Status>()> load = [this] { return refresh_schema(); };
+    std::move_only_function<Task<Status>()> load = [this] { return refresh_schema(); };
     AWAIT_OK(run_on<Status>(control_, std::move(load)));
     co_return schema();
 }

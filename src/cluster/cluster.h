@@ -9,7 +9,6 @@
 #include <string>
 #include <vector>
 
-#include "base/function.h"
 #include "base/log.h"
 #include "cluster/cluster_options.h"
 #include "cluster/control_connection.h"

@@ -44,7 +44,9 @@ cql::SchemaPtr SchemaTracker::schema_if_seen(SteadyTime when) const {
 
 Task<Result<cql::SchemaPtr>> SchemaTracker::as_of(SteadyTime when, Deadline by) {
     if (auto seen = schema_if_seen(when)) co_return seen;
-    UniqueFunction<Task<Result<cql::SchemaPtr>>()> look_there = [this, when, by] { return look_in_turn(when, by); };
+    std::move_only_function<Task<Result<cql::SchemaPtr>>()> look_there = [this, when, by] {
+        return look_in_turn(when, by);
+    };
     auto schema = co_await run_on<Result<cql::SchemaPtr>>(control_, std::move(look_there));
     co_return schema;
 }

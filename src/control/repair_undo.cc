@@ -160,7 +160,7 @@ Task<Result<bool>> RepairUndo::was_emptied(sync::GuardedSession primary, const s
     };
     auto asking = sync::last_truncation(select, primary.is_scylla(), entry->keyspace, entry->table);
     AWAIT_VALUE(const auto millis, std::move(asking));
-    co_return millis&&* millis >= written_at / 1000;
+    co_return millis && *millis >= written_at / 1000;
 }
 
 Task<Status> RepairUndo::write(const Migration* migration, const sync::UndoEntry* entry, std::string statement) {

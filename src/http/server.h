@@ -4,7 +4,6 @@
 #include <memory>
 
 #include "base/clock.h"
-#include "base/function.h"
 #include "base/result.h"
 #include "http/message.h"
 #include "metrics/exposition.h"

@@ -160,7 +160,7 @@ Result<std::unique_ptr<Journal>> Journal::open(Options options, const Clock& clo
 }
 
 void Journal::append(std::uint8_t stream, std::uint32_t scope, Payload payload,
-                     UniqueFunction<void(Result<EntryId>)> durable, Stays stays,
+                     std::move_only_function<void(Result<EntryId>)> durable, Stays stays,
                      std::optional<std::int64_t> appended_at) {
     auto& state = *state_;
     auto& lane = state.writer->lane_here();
@@ -304,7 +304,7 @@ void Journal::seal(std::uint8_t stream, std::uint32_t scope) {
         state_->writer->note({RecordKind::forget_before, stream, scope, state_->clock.wall_micros(), *first, {}});
 }
 
-void Journal::flush(UniqueFunction<void()> done) {
+void Journal::flush(std::move_only_function<void()> done) {
     state_->writer->after_notes([shard = &Shard::here(), done = std::move(done)]() mutable {
         shard->post([done = std::move(done)]() mutable { done(); });
     });

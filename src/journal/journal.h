@@ -4,6 +4,7 @@
 #include <bit>
 #include <cstdint>
 #include <filesystem>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -11,7 +12,6 @@
 
 #include "base/bytes.h"
 #include "base/clock.h"
-#include "base/function.h"
 #include "base/result.h"
 #include "base/strong.h"
 #include "runtime/notifier.h"
@@ -157,7 +157,7 @@ class Journal {
     /// nothing is owed. It never runs inside append(). Until release() or settle() the record counts as under way and
     /// is not offered for replay. `appended_at` is for a record whose write is older than the call.
     void append(std::uint8_t stream, std::uint32_t scope, Payload payload,
-                UniqueFunction<void(Result<EntryId>)> durable, Stays stays = Stays::until_settled,
+                std::move_only_function<void(Result<EntryId>)> durable, Stays stays = Stays::until_settled,
                 std::optional<std::int64_t> appended_at = {});
     /// No record on disk has this id or a higher one.
     EntryId next_id() const;
@@ -237,7 +237,7 @@ class Journal {
     /// A restart does not offer the settled entries again that are older than all pending ones of the scope.
     void seal(std::uint8_t stream, std::uint32_t scope);
     /// Runs `done` on the calling shard once the writer has stored all earlier discards and seals, or has failed to.
-    void flush(UniqueFunction<void()> done);
+    void flush(std::move_only_function<void()> done);
 
   private:
     struct State;

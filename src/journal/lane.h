@@ -2,13 +2,13 @@
 
 #include <atomic>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <unordered_map>
 #include <vector>
 
 #include "base/bytes.h"
-#include "base/function.h"
 #include "journal/format.h"
 #include "journal/index.h"
 #include "journal/journal.h"
@@ -23,7 +23,7 @@ struct Batch {
         RecordHeader header;
         std::size_t at = 0;        ///< of the record in `bytes`
         Ledger* ledger = nullptr;  ///< null: a note of the writer's own
-        UniqueFunction<void(Result<EntryId>)> durable;
+        std::move_only_function<void(Result<EntryId>)> durable;
         std::optional<std::size_t> error;  ///< in `errors`: many appends fail for one reason
     };
     Bytes bytes;

@@ -121,7 +121,7 @@ void Writer::note(Note note) {
     wake();
 }
 
-void Writer::after_notes(UniqueFunction<void()> done) {
+void Writer::after_notes(std::move_only_function<void()> done) {
     {
         const std::lock_guard lock(notes_mutex_);
         note_waiters_.push_back(std::move(done));

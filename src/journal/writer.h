@@ -52,7 +52,7 @@ class Writer {
     void shrink_soon();
     void note(Note note);
     /// Runs `done` on the writer's thread after the group commit of all earlier notes.
-    void after_notes(UniqueFunction<void()> done);
+    void after_notes(std::move_only_function<void()> done);
     std::uint64_t bytes_on_disk() const { return bytes_on_disk_; }
     std::int64_t under_way_since() const;
     void collect(Figures& figures) const;
@@ -104,7 +104,7 @@ class Writer {
     std::atomic<std::size_t> lane_count_{0};
     std::mutex notes_mutex_;  // guards notes_ and note_waiters_
     std::vector<Note> notes_;
-    std::vector<UniqueFunction<void()>> note_waiters_;
+    std::vector<std::move_only_function<void()>> note_waiters_;
     std::atomic<bool> has_notes_{false};
 
     // The door of a writer that sleeps: it says so, looks once more, and sleeps; who brings work looks whether it
@@ -124,7 +124,7 @@ class Writer {
     };
     std::vector<Taken> taken_;
     std::vector<Note> taken_notes_;
-    std::vector<UniqueFunction<void()>> taken_waiters_;
+    std::vector<std::move_only_function<void()>> taken_waiters_;
     Batch note_batch_;
     std::map<std::uint8_t, Work> work_;
     std::vector<BytesView> parts_;

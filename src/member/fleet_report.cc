@@ -28,7 +28,7 @@ std::vector<FleetStatus::Proxy> proxies_of(Membership& membership, const StoreLi
         const bool leads = id == member.record().leader;
         // Followers do not talk to each other, so they go by the leases in etcd. Protocol 1 has none.
         const bool answers = proxy.is_self || (member.is_leader() ? peers.contains(id)
-                                               : leads            ? membership.leader().has_value()
+                                               : leads ? membership.leader().has_value()
                                                        : address.is_present || address.seat.empty() || !knows_presence);
         if (answers && member.record().has(id))
             proxy.role = leads && (!proxy.is_self || membership.standing()->leads()) ? leader : follower;

@@ -42,7 +42,7 @@ Task<Result<std::string>> LeaseLinks::call_here(fleet::MemberId to, Bytes order)
 }
 
 Task<Result<sync::LeaseReport>> LeaseLinks::call(fleet::MemberId to, Bytes order) {
-    UniqueFunction<Task<Result<std::string>>()> calling = [this, to, order = std::move(order)]() mutable {
+    std::move_only_function<Task<Result<std::string>>()> calling = [this, to, order = std::move(order)]() mutable {
         return call_here(to, std::move(order));
     };
     AWAIT_VALUE(const auto text, run_on<Result<std::string>>(control_, std::move(calling)));

@@ -84,7 +84,7 @@ void run_and_tell(F work, Shard& home, OneShot<std::invoke_result_t<F>> done) {
     home.post([done, result = work()]() mutable { done.set(std::move(result)); });
 }
 template <class R>
-Detached run_task_and_tell(UniqueFunction<Task<R>()> work, Shard& home, OneShot<R> done) {
+Detached run_task_and_tell(std::move_only_function<Task<R>()> work, Shard& home, OneShot<R> done) {
     auto task = work();
     R result = co_await std::move(task);
     home.post([done, result = std::move(result)]() mutable { done.set(std::move(result)); });
@@ -119,7 +119,7 @@ Task<std::invoke_result_t<F>> call_on(Shard& there, F work) {
 
 /// Runs the coroutine that `work()` makes on `there` and brings its value back here.
 template <class R>
-Task<R> run_on(Shard& there, UniqueFunction<Task<R>()> work) {
+Task<R> run_on(Shard& there, std::move_only_function<Task<R>()> work) {
     OneShot<R> done;
     Shard& home = Shard::here();
     there.post(

@@ -1,6 +1,7 @@
 #pragma once
 
-#include "base/function.h"
+#include <functional>
+
 #include "base/log.h"
 #include "base/result.h"
 #include "runtime/endpoint.h"
@@ -13,7 +14,7 @@ namespace penumbra {
 /// over them (SO_REUSEPORT).
 class Listener final : Watcher {
   public:
-    using Accepted = UniqueFunction<void(int fd, const Endpoint& peer)>;
+    using Accepted = std::move_only_function<void(int fd, const Endpoint& peer)>;
 
     Listener() = default;
     ~Listener() { close(); }

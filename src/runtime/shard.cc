@@ -114,7 +114,7 @@ void Shard::unwatch(int fd, Watcher& watcher) {
     }
 }
 
-void Shard::run(UniqueFunction<bool()> until) {
+void Shard::run(std::move_only_function<bool()> until) {
     ASSERT(here_ == nullptr);
     here_ = this;
     now_ = clock_.now();

@@ -103,7 +103,7 @@ class Shard {
 
     /// Runs the loop on the calling thread until stop() is called from elsewhere or `until` says so: for tests and
     /// main.
-    void run(UniqueFunction<bool()> until = {});
+    void run(std::move_only_function<bool()> until = {});
 
   private:
     struct Timer {

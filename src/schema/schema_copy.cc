@@ -292,8 +292,8 @@ std::vector<std::string> SchemaCopy::statements_back(const Schemas& schemas, con
             if (change.state == OwedSchemaChange::State::refused && schemas.to->has_keyspace(object.keyspace))
                 keyspaces.insert(object.keyspace);
         }
-        const auto wanted = part_of(
-            *schemas.to, [&](const std::string& keyspace) { return keyspaces.contains(keyspace); }, is_wanted);
+        const auto wanted =
+            part_of(*schemas.to, [&](const std::string& keyspace) { return keyspaces.contains(keyspace); }, is_wanted);
         return cql::ddl::missing_statements(*wanted, *schemas.from, keyspaces, {});
     };
     auto statements = statements_for(false);

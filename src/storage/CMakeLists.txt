@@ -1,1 +1,1 @@
-penumbra_module(storage USES base LIBS fmt::fmt SQLite::SQLite3)
+penumbra_module(storage USES base LIBS fmt::fmt SQLite3::SQLite3)

@@ -22,7 +22,7 @@ std::uint64_t share_of(std::uint64_t disk) {
 }  // namespace
 
 DiskRoom::Look DiskRoom::look() {
-    struct statvfs disk {};
+    struct statvfs disk{};
     if (::statvfs(directory_.c_str(), &disk) != 0) return last_;
     const auto share = share_of(disk.f_blocks * disk.f_frsize);
     last_.free = disk.f_bavail * disk.f_frsize;

@@ -60,7 +60,7 @@ Status make_directory(const std::filesystem::path& directory) {
 
 /// Every release rewrites the lock file when it takes the directory, and no copy can keep a file's ctime.
 Result<std::string> run_name(int lock, const std::filesystem::path& path) {
-    struct stat status {};
+    struct stat status{};
     if (::fstat(lock, &status) != 0) return fail(system_error("stat", path.string(), errno));
     return fmt::format("{:x}-{:x}-{}.{}", status.st_dev, status.st_ino, status.st_ctim.tv_sec, status.st_ctim.tv_nsec);
 }

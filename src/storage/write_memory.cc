@@ -45,7 +45,7 @@ std::string name_of_counters(const std::string& run) {
 
 /// 0 if the memory belongs to another user.
 std::size_t size_of_own(int fd) {
-    struct stat status {};
+    struct stat status{};
     return ::fstat(fd, &status) == 0 && status.st_uid == ::geteuid() ? static_cast<std::size_t>(status.st_size) : 0;
 }
 

@@ -15,12 +15,13 @@ from penumbra_tools.common import cache_dir
 ROOT = Path(__file__).resolve().parents[2]
 PAUSE = "localhost/pause:1"
 BUILD_BASE, BASE = "docker.io/library/debian:12", "docker.io/library/debian:12-slim"
+MICROMAMBA = "docker.io/mambaorg/micromamba:2"
 AUTHORITIES = Path("/usr/local/share/ca-certificates")
 REPOSITORY = "localhost/penumbra"
 TAG, RELEASED_TAG = "0.1.0", "released"
 # The files that decide how the packaged program behaves. A change of a test or of the manual builds no new image.
 PACKAGE_INPUTS = ("src", "web", "cmake", "deploy/package", "CMakeLists.txt", "CMakePresets.json", "tools/build",
-                  "tools/setup", "tools/packages.txt", ":!src/**/tests/**")
+                  "tools/setup", "tools/toolchain", "tools/packages.txt", ":!src/**/tests/**")
 
 
 def _run(*command: str | Path) -> str:
@@ -54,6 +55,16 @@ def _bases(work: Path, cache: Path) -> None:
     if AUTHORITIES.is_dir():  # The build stage reaches npm as this machine does.
         _buildah(work, "copy", container, AUTHORITIES, AUTHORITIES)
     _buildah(work, "commit", "--rm", container, BUILD_BASE)
+
+
+def _micromamba(work: Path) -> None:
+    """This machine's micromamba stands in for the image that the Dockerfile takes it from."""
+    program = shutil.which("micromamba")
+    if program is None:
+        raise SystemExit("micromamba is missing: install it, and put it in PATH")
+    container = _buildah(work, "from", "scratch")
+    _buildah(work, "copy", container, Path(program).resolve(), "/bin/micromamba")
+    _buildah(work, "commit", "--rm", container, MICROMAMBA)
 
 
 def _package_of(program: Path, tree: Path, package: Path) -> None:
@@ -91,6 +102,7 @@ def _image_of_sources(work: Path, cache: Path) -> Path:
     archive = _archive(cache, TAG, [ROOT / name for name in sorted(names.split("\0")) if (ROOT / name).is_file()])
     if not archive.exists():
         _bases(work, cache)
+        _micromamba(work)
         (cache / "ccache").mkdir(exist_ok=True)
         _build(work, ROOT, f"{REPOSITORY}:{TAG}", archive, f"--volume={cache / 'ccache'}:/root/.cache/ccache")
     return archive

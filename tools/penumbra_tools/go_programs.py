@@ -15,7 +15,7 @@ PROGRAMS = {
     "actionlint": "github.com/rhysd/actionlint/cmd/actionlint@v1.7.12",
     "promtool": "github.com/prometheus/prometheus/cmd/promtool@v0.316.0",
 }
-NEEDS_GO = (1, 26)
+NEEDS_GO = (1, 27)
 
 
 def program(name: str) -> Path:

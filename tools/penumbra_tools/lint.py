@@ -103,7 +103,7 @@ def check(chosen: Chosen, fix: bool) -> bool:
     clean = True
     if chosen.cpp:
         how = ["-i"] if fix else ["--dry-run", "--Werror"]
-        clean &= _run("clang-format (tools/lint --fix mends it)", [clang_tool("clang-format", 16), *how, *chosen.cpp])
+        clean &= _run("clang-format (tools/lint --fix mends it)", [clang_tool("clang-format", 22), *how, *chosen.cpp])
     if chosen.python:
         programs = environment(REQUIREMENTS) / "bin"
         how = ["--fix"] if fix else []

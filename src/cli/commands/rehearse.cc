@@ -47,7 +47,7 @@ class Interrupts {
   public:
     Interrupts() {
         interrupted = false;
-        struct sigaction ours {};
+        struct sigaction ours{};
         ours.sa_handler = note_interrupt;
         for (std::size_t i = 0; i < std::size(kSignals); ++i) sigaction(kSignals[i], &ours, &before_[i]);
     }

@@ -493,7 +493,7 @@ Task<void> Jobs::run(Jobs* self, RunningPtr job, MoverOrder order) {
     auto prepared = co_await self->prepare(job, &order);
     if (prepared) prepared = self->check_no_dispute(job->record);
     const auto shadow = routing::other(routing::primary_of(order.migration.phase));
-    UniqueFunction<Task<Result<sync::Report>>()> work(
+    std::move_only_function<Task<Result<sync::Report>>()> work(
         [job, make = self->make_mover_, order = std::move(order)]() mutable {
             return drive(job, make, std::move(order));
         });

@@ -5,7 +5,7 @@
 namespace penumbra::control {
 
 template <class Key, class Value>
-Task<Result<Value>> RememberingProbe::recall(std::map<Key, Result<Value>> Answers::*kind, Key key,
+Task<Result<Value>> RememberingProbe::recall(std::map<Key, Result<Value>> Answers::* kind, Key key,
                                              Task<Result<Value>> asking) {
     const auto answers = answers_;
     auto& known = (*answers).*kind;

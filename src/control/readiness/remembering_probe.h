@@ -52,7 +52,7 @@ class RememberingProbe final : public ClusterProbe {
 
     /// Runs `asking` only if the answer is not known.
     template <class Key, class Value>
-    Task<Result<Value>> recall(std::map<Key, Result<Value>> Answers::*kind, Key key, Task<Result<Value>> asking);
+    Task<Result<Value>> recall(std::map<Key, Result<Value>> Answers::* kind, Key key, Task<Result<Value>> asking);
 
     ClusterProbe& cluster_;
     std::shared_ptr<Answers> answers_ = std::make_shared<Answers>();

@@ -79,11 +79,8 @@ Result<Rows> EtcdBackend::scan(std::string_view prefix) {
 
 Result<Rows> EtcdBackend::get(std::string_view key) {
     const auto end = std::string(key) + '\0';
-    return read(
-        [&](etcd::Revision revision) {
-            return keys_.rows({key, end}, revision);
-        },
-        [&](std::string_view other) { return other == key; });
+    return read([&](etcd::Revision revision) { return keys_.rows({key, end}, revision); },
+                [&](std::string_view other) { return other == key; });
 }
 
 Status EtcdBackend::commit(const RowChanges& changes) {

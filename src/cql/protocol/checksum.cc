@@ -52,7 +52,7 @@ constexpr std::uint32_t kSeeded = [] {
 std::uint32_t load_le32(const Byte* at) {
     std::uint32_t value;
     std::memcpy(&value, at, sizeof value);
-    if constexpr (std::endian::native == std::endian::big) value = __builtin_bswap32(value);
+    if constexpr (std::endian::native == std::endian::big) value = std::byteswap(value);
     return value;
 }
 

@@ -6,7 +6,7 @@ namespace penumbra::cql {
 namespace {
 
 std::uint64_t load_le(const Byte* at) {
-    return byte_swapped(load_be<std::uint64_t>(at));
+    return std::byteswap(load_be<std::uint64_t>(at));
 }
 
 std::uint64_t rotl(std::uint64_t x, int by) {

@@ -219,7 +219,7 @@ TEST(SystemJournal, AKilledProcessLosesNothingThatItWasToldIsOnDisk) {
             Shard shard("child");
             auto journal = open_or_die(options);
             // Eight at a time, for ever; each answer goes up the pipe.
-            UniqueFunction<void()> next;
+            std::move_only_function<void()> next;
             next = [&] {
                 journal->append(1, 1, bytes_of(std::string(300, 'k')), [&](Result<EntryId> id) {
                     const auto number = id.value().value();
@@ -310,7 +310,7 @@ TEST(SystemJournal, AFenceNeverSeesZeroWhileAnAppendIsUnderWay) {
     std::atomic<bool> last{false};
     std::atomic<bool> ended{false};
     int left = 300;
-    UniqueFunction<void()> next;
+    std::move_only_function<void()> next;
     next = [&] {
         journal->append(1, 9, bytes_of("x"), [&](Result<EntryId> id) {
             if (--left > 0) {
@@ -363,7 +363,7 @@ TEST(SystemJournal, ManyShardsAtOnce) {
         replay.start();
         std::atomic<bool> replay_more{true};
         std::atomic<int> replayed{0};
-        UniqueFunction<void()> replay_some;
+        std::move_only_function<void()> replay_some;
         replay_some = [&] {
             for (const std::uint8_t stream : {0, 1}) {
                 for (const auto& entry : journal->owed(stream, 50)) {

@@ -139,8 +139,7 @@ Task<Status> Drains::hold(ScopeId scope, Deadline by) {
 Task<Status> Drains::hold(ScopeId scope, const sync::PlacePtr& place, SlowWrites slow, Deadline by) {
     auto& gate = shard_.gate(scope);
     gate.hold(place);
-    return drain_rows(
-        scope, [place](const Exchange& exchange) { return exchange.may_write_to(*place); }, slow, by);
+    return drain_rows(scope, [place](const Exchange& exchange) { return exchange.may_write_to(*place); }, slow, by);
 }
 
 Task<Status> Drains::hand_over(ScopeId scope, routing::Side next, SlowWrites slow, Deadline by) {

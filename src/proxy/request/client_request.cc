@@ -127,7 +127,7 @@ void ClientRequest::reset() {
     ++serial;
 }
 
-bool ClientRequest::any_plan(bool Plan::*flag) const {
+bool ClientRequest::any_plan(bool Plan::* flag) const {
     return std::ranges::any_of(pieces, [flag](const Piece& piece) { return (*piece.plan).*flag; });
 }
 

@@ -90,7 +90,7 @@ struct ClientRequest {
     bool is_write() const { return traits.kind == Plan::Kind::write; }
     bool is_conditional() const { return any_plan(&Plan::is_conditional); }
     bool is_counter() const { return any_plan(&Plan::is_counter); }
-    bool any_plan(bool Plan::*flag) const;
+    bool any_plan(bool Plan::* flag) const;
     /// False if no statement has a known table.
     bool touches_rows() const;
     bool is_of_one_partition() const;

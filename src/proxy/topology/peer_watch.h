@@ -1,11 +1,11 @@
 #pragma once
 
 #include <chrono>
+#include <functional>
 #include <optional>
 #include <vector>
 
 #include "base/clock.h"
-#include "base/function.h"
 #include "base/log.h"
 #include "proxy/topology/proxy_ring.h"
 #include "proxy/topology/virtual_tables.h"
@@ -50,7 +50,7 @@ class PeerWatch {
         TlsContextPtr tls;  ///< as a client; null asks in clear
     };
     /// Called on this shard with the state of all and what just changed.
-    using OnChange = UniqueFunction<void(ProxiesUp, PeerChange)>;
+    using OnChange = std::move_only_function<void(ProxiesUp, PeerChange)>;
 
     PeerWatch(ProxyRingPtr ring, OnChange on_change, Options options);
     void start();

@@ -231,7 +231,7 @@ LeaseReport::Lease LeaseRunner::report_of(std::uint64_t id, const LeasePtr& leas
 }
 
 Task<void> LeaseRunner::run(LeasePtr lease) {
-    UniqueFunction<Task<Lessor::Result>()> task = [this, lease] { return run_here(lease); };
+    std::move_only_function<Task<Lessor::Result>()> task = [this, lease] { return run_here(lease); };
     ++lease->worker->leases;
     auto result = co_await run_on<Lessor::Result>(*lease->worker->shard, std::move(task));
     --lease->worker->leases;

@@ -35,7 +35,7 @@ std::optional<FollowUpTerms> FollowUps::expiry_terms(routing::Side shadow, routi
 }
 
 void FollowUps::append(routing::Side shadow, routing::ScopeId scope, const FollowUpTerms& terms, BytesView resync,
-                       UniqueFunction<void(bool)> done) {
+                       std::move_only_function<void(bool)> done) {
     auto respond = [this, scope, done = std::move(done)](const Result<journal::EntryId>& entry) mutable {
         on_appended(scope, entry);
         if (done) done(entry.has_value());
@@ -51,7 +51,7 @@ void FollowUps::append(routing::Side shadow, routing::ScopeId scope, const Follo
 }
 
 void FollowUps::append(routing::Side shadow, routing::ScopeId scope, const FollowUpTerms& terms, const Rows& rows,
-                       UniqueFunction<void(bool)> done) {
+                       std::move_only_function<void(bool)> done) {
     Bytes resync;
     encode_owed_resync(rows, resync);
     append(shadow, scope, terms, BytesView(resync), std::move(done));

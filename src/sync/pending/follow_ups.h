@@ -1,10 +1,10 @@
 #pragma once
 
+#include <functional>
 #include <mutex>
 #include <optional>
 #include <set>
 
-#include "base/function.h"
 #include "base/log.h"
 #include "runtime/notifier.h"
 #include "sync/pending/pending_rows.h"
@@ -43,9 +43,9 @@ class FollowUps {
     /// `resync` is the payload of a resync. `done` runs on the calling shard, and never inside this call. It gets false
     /// if the journal did not store the entry: see take_lost().
     void append(routing::Side shadow, routing::ScopeId scope, const FollowUpTerms& terms, BytesView resync,
-                UniqueFunction<void(bool)> done);
+                std::move_only_function<void(bool)> done);
     void append(routing::Side shadow, routing::ScopeId scope, const FollowUpTerms& terms, const Rows& rows,
-                UniqueFunction<void(bool)> done = {});
+                std::move_only_function<void(bool)> done = {});
     /// Returns when the journal has responded.
     Task<void> add(routing::Side shadow, routing::ScopeId scope, FollowUpTerms terms, Rows rows);
     /// Removes a follow-up that cannot be read.

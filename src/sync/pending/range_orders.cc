@@ -11,7 +11,7 @@
 namespace penumbra::sync {
 
 void RangeOrders::order(std::uint8_t stream, routing::ScopeId scope, std::string_view keyspace, std::string_view table,
-                        std::optional<RingSlice> slice, UniqueFunction<void(Status)> durable) {
+                        std::optional<RingSlice> slice, std::move_only_function<void(Status)> durable) {
     auto& shard = Shard::here();
     const TableKey key{stream, scope, std::string(keyspace), std::string(table)};
     bool first = false;
@@ -31,7 +31,7 @@ void RangeOrders::order(std::uint8_t stream, routing::ScopeId scope, std::string
 }
 
 void RangeOrders::order_anew(std::uint8_t stream, routing::ScopeId scope, std::string_view keyspace,
-                             std::string_view table, UniqueFunction<void(Status)> durable) {
+                             std::string_view table, std::move_only_function<void(Status)> durable) {
     const TableKey key{stream, scope, std::string(keyspace), std::string(table)};
     {
         const std::lock_guard lock(mutex_);
@@ -47,7 +47,7 @@ bool RangeOrders::slices_fit(const Table& table) const {
     return !whole_instead && table.slices.size() < kMostSlices && journal_.bytes_on_disk() < slices_until_;
 }
 
-void RangeOrders::write(const TableKey& key, Slice slice, UniqueFunction<void(Status)> own, Bytes head) {
+void RangeOrders::write(const TableKey& key, Slice slice, std::move_only_function<void(Status)> own, Bytes head) {
     OwedResync order{key.keyspace, key.table, {}};
     if (slice) order.range = range_of(*slice);
     auto payload = std::move(head);

@@ -3,6 +3,7 @@
 #include <atomic>
 #include <compare>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <mutex>
 #include <optional>
@@ -11,7 +12,6 @@
 #include <vector>
 
 #include "base/clock.h"
-#include "base/function.h"
 #include "base/log.h"
 #include "base/result.h"
 #include "journal/journal.h"
@@ -43,12 +43,12 @@ class RangeOrders {
     /// never inside the call: once an order is on disk that will be replayed after now, or with why the disk did not
     /// take it, which a disk that took the order before is given kDiskPatience for.
     void order(std::uint8_t stream, routing::ScopeId scope, std::string_view keyspace, std::string_view table,
-               std::optional<RingSlice> slice, UniqueFunction<void(Status)> durable);
+               std::optional<RingSlice> slice, std::move_only_function<void(Status)> durable);
     /// As order() for the whole table, by an order that is younger than everything that was appended before this call
     /// and that lasts as long as that does: for TRUNCATE, behind which nothing older may be replayed without being made
     /// good. The order stands for no write, so it explains no value that only the shadow has (Footprint).
     void order_anew(std::uint8_t stream, routing::ScopeId scope, std::string_view keyspace, std::string_view table,
-                    UniqueFunction<void(Status)> durable);
+                    std::move_only_function<void(Status)> durable);
     /// A resync of this range begins, so its order stands for no later write.
     void begins(std::uint8_t stream, routing::ScopeId scope, const OwedResync& order);
     /// That replay did not work out and will begin anew, with what has come since: these orders stand again. So a
@@ -86,7 +86,7 @@ class RangeOrders {
     };
     struct Waiter {
         Shard* shard;
-        UniqueFunction<void(Status)> durable;
+        std::move_only_function<void(Status)> durable;
     };
     struct Order {
         std::optional<journal::EntryId> standing;  ///< on disk, and no replay of it has begun
@@ -112,7 +112,7 @@ class RangeOrders {
 
     bool slices_fit(const Table& table) const;
     /// `own`: whoever waits for this very order, if anybody does.
-    void write(const TableKey& key, Slice slice, UniqueFunction<void(Status)> own = {}, Bytes head = {});
+    void write(const TableKey& key, Slice slice, std::move_only_function<void(Status)> own = {}, Bytes head = {});
     void written(const TableKey& key, Slice slice, Result<journal::EntryId> entry);
     Written slice_written(Table& table, RingSlice slice, const Result<journal::EntryId>& entry);
     Written whole_written(Table& table, const Result<journal::EntryId>& entry);

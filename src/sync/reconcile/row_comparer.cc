@@ -119,7 +119,7 @@ Task<Status> RowComparer::read_both(ShapePtr shape, Suspects suspects) {
 }
 
 Task<Status> RowComparer::read_together(ShapePtr shape, Suspects suspects, Requester* side, ElementTimes times,
-                                        std::optional<RowImage> Suspect::*into) {
+                                        std::optional<RowImage> Suspect::* into) {
     std::vector<RowKey> keys;
     for (const auto& suspect : *suspects) keys.push_back(suspect.key);
     auto density = Density::dense;

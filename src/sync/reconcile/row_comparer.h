@@ -91,7 +91,7 @@ class RowComparer {
     Task<Status> read_one(ShapePtr shape, Requester* side, ElementTimes times, const RowKey* key,
                           std::optional<RowImage>* into);
     Task<Status> read_together(ShapePtr shape, Suspects suspects, Requester* side, ElementTimes times,
-                               std::optional<RowImage> Suspect::*into);
+                               std::optional<RowImage> Suspect::* into);
 };
 
 }  // namespace penumbra::sync

@@ -55,8 +55,7 @@ ItemFacts FactFinder::facts_of(const QueuedItem& queued, ItemFacts::Mode mode, j
         if (!item.effect) return facts;
         find_statements(item, item.id(), facts);
         // A younger entry with an older effect belongs to the next promotion.
-        find_older_effect(
-            item, [=](const Item& one) { return one.id() < promoted_below; }, facts);
+        find_older_effect(item, [=](const Item& one) { return one.id() < promoted_below; }, facts);
         return facts;
     }
     const auto known = scope(item.scope());

@@ -331,8 +331,9 @@ Task<Scan::Attempt> Scan::attempt_on_worker(Running* running, const Split* split
     Attempt given;
     given.patience_for_ends = patience;
     given.page_rows = running->table->page_rows;
-    UniqueFunction<Task<Attempt>()> task = [pair = std::move(pair), options = std::move(options), stop,
-                                            handler = &handler_, split, progress, given = std::move(given)]() mutable {
+    std::move_only_function<Task<Attempt>()> task = [pair = std::move(pair), options = std::move(options), stop,
+                                                     handler = &handler_, split, progress,
+                                                     given = std::move(given)]() mutable {
         return attempt_here(std::move(pair), std::move(options), stop, handler, split, progress, std::move(given));
     };
     ++worker.splits;

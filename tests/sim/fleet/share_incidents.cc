@@ -43,9 +43,8 @@ void fail_over_without(Testbed& bed, const Testbed::Roles& roles, const std::fun
     const std::string next(to_string(routing::other(primary_of(bed.stored().phase()))));
     bed.cut(bed.primary().hosts().front(), {leader.host, other.host});
     before_failover();
-    bed.await("the failover succeeds", Nanos(0), [&] {
-        return bed.command({"failover", kMovingTenant, "--to", next});
-    });
+    bed.await("the failover succeeds", Nanos(0),
+              [&] { return bed.command({"failover", kMovingTenant, "--to", next}); });
     bed.await("the new primary takes a write", Seconds(5), [&] { return row.insert(bed.number_of(leader)); });
     row.read(bed.number_of(follower));
     // The follower may not have its next share yet.
@@ -80,8 +79,7 @@ void switch_in_shared_write(Testbed& bed) {
     for (const auto from = bed.stored().phase(); bed.stored().phase() == from && row.last_sender() == follower.host;) {
         bed.send_slowly(follower.host, bed.shadow().hosts(), Millis(20),
                         [&row, number = bed.number_of(follower)] { row.insert(number); });
-        bed.await(
-            "the write ends", Seconds(5), [&row] { return row.is_free(); }, Millis(1));
+        bed.await("the write ends", Seconds(5), [&row] { return row.is_free(); }, Millis(1));
     }
     bed.wait(Seconds(2));
 }

@@ -134,8 +134,7 @@ void Testbed::recover() {
     advance();
     traffic_.set_paused(true);
     for (auto& row : traffic_.rows())
-        await(
-            row.name() + " is read", Seconds(30), [&] { return row.read(dice_.below(3)); }, Millis(250));
+        await(row.name() + " is read", Seconds(30), [&] { return row.read(dice_.below(3)); }, Millis(250));
     for (const auto& process : Process::all()) {
         if (const auto status = process.exit_status(); status && status->kind == ExitStatus::Kind::crashed)
             history_.violate({"crash", fmt::format("{}: {}", process.name(), rounds::tail_of(process.errors(), 3))});
@@ -207,8 +206,7 @@ bool Testbed::command(const rounds::Words& words, Nanos patience) {
 }
 
 void Testbed::insist(const rounds::Words& words) {
-    await(
-        "the command succeeds", kLongestRefusal, [&] { return command(words); }, Seconds(1));
+    await("the command succeeds", kLongestRefusal, [&] { return command(words); }, Seconds(1));
 }
 
 bool Testbed::try_to_advance(Nanos patience) {

@@ -1,5 +1,5 @@
 find_package(Boost 1.81 REQUIRED COMPONENTS context)
-penumbra_sim_library(os penumbra_base penumbra_runtime Boost::context SQLite::SQLite3 OpenSSL::Crypto ${CMAKE_DL_LIBS})
+penumbra_sim_library(os penumbra_base penumbra_runtime Boost::context SQLite3::SQLite3 OpenSSL::Crypto ${CMAKE_DL_LIBS})
 
 # Every replacement of a libc function must be linked, also one that only a shared library calls.
 target_link_options(sim_os INTERFACE "LINKER:--whole-archive,$<TARGET_FILE:sim_os>,--no-whole-archive")

@@ -59,8 +59,7 @@ json::object play(Script script, const SimulationOptions& options) {
     History history;
     SimulationSummary summary;
     try {
-        summary = simulate(
-            script.seed, [&] { Round(script, history).play(); }, options);
+        summary = simulate(script.seed, [&] { Round(script, history).play(); }, options);
     } catch (const std::exception& error) {
         history.violate({"simulation_failed", error.what()});
     }

@@ -13,7 +13,7 @@ MODULES = ("sync", "control", "proxy", "schema", "journal", "member")
 
 def llvm(tool, *arguments):
     """The version must be the compiler's (cmake/clang.cmake)."""
-    program = shutil.which(f"{tool}-16") or tool
+    program = shutil.which(f"{tool}-22") or tool
     return subprocess.run([program, *arguments], capture_output=True, text=True, check=True).stdout
 
 

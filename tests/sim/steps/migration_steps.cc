@@ -225,9 +225,7 @@ Steps migration_steps() {
         command_step("job_pause", 50, 8, has_job, {"job", "pause"}, "pauseJob"),
         command_step("job_resume", 100, 20, is_paused, {"job", "resume"}, "resumeJob"),
         command_step("job_pace", 50, 8, has_job, {"job", "pace"}, "paceJob",
-                     [](Dice& dice, const MigrationView&) {
-                         return Words{"--rate", dice.pick({"2", "1000"})};
-                     }),
+                     [](Dice& dice, const MigrationView&) { return Words{"--rate", dice.pick({"2", "1000"})}; }),
         {"rollout", 30, 25, some_migration(is_before_switch), start_rollout, {"createRollout"}},
         rollout_step("rollout_pause", 8, "pause", "running", "pauseRollout"),
         rollout_step("rollout_resume", 30, "resume", "paused", "resumeRollout"),
@@ -236,17 +234,13 @@ Steps migration_steps() {
          40,
          3,
          is_healthy,
-         [](World& world, Dice& dice) {
-             run_predicted(world, dice, {"schema", "copy"});
-         },
+         [](World& world, Dice& dice) { run_predicted(world, dice, {"schema", "copy"}); },
          {"copySchema"}},
         {"roles_copy",
          15,
          2,
          is_healthy,
-         [](World& world, Dice& dice) {
-             run_predicted(world, dice, {"roles", "copy"});
-         },
+         [](World& world, Dice& dice) { run_predicted(world, dice, {"roles", "copy"}); },
          {"copyRoles"}},
     };
     for (auto& step : steps) step.wants_both_clusters = true;

@@ -41,7 +41,7 @@ struct State {
     bool is_copying = false;
     std::string path;
 
-    void damage(const Extent& rows, bool Truth::*how) {
+    void damage(const Extent& rows, bool Truth::* how) {
         for (std::size_t i = 0; i < tables.size(); ++i) {
             if (!rows.contains(kTables[i], kToken)) continue;
             tables[i].*how = true;
@@ -67,7 +67,7 @@ struct Letter {
     std::function<void(State&)> effect = [](State& /*state*/) {};
 };
 
-auto damage(Extent rows, bool Truth::*how = &Truth::shadow_lacks) {
+auto damage(Extent rows, bool Truth::* how = &Truth::shadow_lacks) {
     return [rows = std::move(rows), how](State& state) { state.damage(rows, how); };
 }
 

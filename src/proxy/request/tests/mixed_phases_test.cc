@@ -63,9 +63,8 @@ TEST(MixedPhases, AWriteOverSeveralTenantsReachesTheClustersOfEach) {
             for (const auto rest : routing::kPhases) {
                 SCOPED_TRACE(fmt::format("acme {}, zeta {}, the rest {}", routing::to_string(acme),
                                          routing::to_string(zeta), routing::to_string(rest)));
-                world.loop.run_void([&] {
-                    return world.proxy->publish(router({acme, zeta, rest}, world.schema(), ++epoch));
-                });
+                world.loop.run_void(
+                    [&] { return world.proxy->publish(router({acme, zeta, rest}, world.schema(), ++epoch)); });
                 world.source->applied.clear();
                 world.target->applied.clear();
                 const std::map<std::string_view, Phase> phases{{"acme", acme}, {"zeta", zeta}, {"rest", rest}};

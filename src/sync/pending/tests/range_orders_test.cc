@@ -37,7 +37,7 @@ class RangeOrdersTest : public ::testing::Test {
         orders = std::make_unique<RangeOrders>(*journal, slices_until);
     }
 
-    void on_shard(UniqueFunction<void()> body) {
+    void on_shard(std::move_only_function<void()> body) {
         bool done = false;
         shard.post([&] {
             body();

@@ -60,7 +60,7 @@ void set_watchdog(time_t seconds) {
 CrashGuard::CrashGuard() : handler_stack_(kHandlerStackBytes), previous_terminate_(std::set_terminate(on_terminate)) {
     const stack_t stack{handler_stack_.data(), 0, handler_stack_.size()};
     sigaltstack(&stack, &previous_stack_);
-    struct sigaction action {};
+    struct sigaction action{};
     action.sa_handler = on_signal;
     // Without SA_NODEFER the signal would stay blocked, because the handler does not return.
     action.sa_flags = SA_ONSTACK | SA_NODEFER | SA_RESTART;

@@ -26,9 +26,8 @@ extern "C" {
 
 ssize_t pread(int descriptor, void* into, std::size_t size, off_t offset) {
     if (!is_simulated(descriptor)) return REAL(pread)(descriptor, into, size, offset);
-    return with<OpenFile>(descriptor, [&](const OpenFile& file) {
-        return file.read_at(offset, {static_cast<char*>(into), size});
-    });
+    return with<OpenFile>(descriptor,
+                          [&](const OpenFile& file) { return file.read_at(offset, {static_cast<char*>(into), size}); });
 }
 
 ssize_t pread64(int descriptor, void* into, std::size_t size, off64_t offset) {
@@ -37,9 +36,8 @@ ssize_t pread64(int descriptor, void* into, std::size_t size, off64_t offset) {
 
 ssize_t pwrite(int descriptor, const void* data, std::size_t size, off_t offset) {
     if (!is_simulated(descriptor)) return REAL(pwrite)(descriptor, data, size, offset);
-    return with<OpenFile>(descriptor, [&](OpenFile& file) {
-        return file.write_at(offset, {static_cast<const char*>(data), size});
-    });
+    return with<OpenFile>(
+        descriptor, [&](OpenFile& file) { return file.write_at(offset, {static_cast<const char*>(data), size}); });
 }
 
 ssize_t pwrite64(int descriptor, const void* data, std::size_t size, off64_t offset) {

@@ -177,7 +177,7 @@ int lstat64(const char* path, struct stat64* status) noexcept {
 }
 
 int access(const char* path, int mode) noexcept {
-    struct stat status {};
+    struct stat status{};
     return files_for(path, Use::read) ? stat(path, &status) : REAL(access)(path, mode);
 }
 

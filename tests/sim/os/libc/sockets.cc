@@ -134,9 +134,8 @@ ssize_t send(int descriptor, const void* data, std::size_t size, int flags) {
 ssize_t recv(int descriptor, void* into, std::size_t size, int flags) {
     if (!Kernel::running()) return REAL(recv)(descriptor, into, size, flags);
     require_known(flags);
-    return with<Socket>(descriptor, [&](Socket& from) {
-        return from.receive({static_cast<char*>(into), size}, flags);
-    });
+    return with<Socket>(descriptor,
+                        [&](Socket& from) { return from.receive({static_cast<char*>(into), size}, flags); });
 }
 
 ssize_t sendmsg(int descriptor, const msghdr* message, int flags) {

@@ -171,7 +171,9 @@ TEST(ThreadTest, LocksExclude) {
             const std::unique_lock writer(shared);
             sleep_for(15s);
         };
-        { const std::jthread first(body), second(body); }
+        {
+            const std::jthread first(body), second(body);
+        }
         EXPECT_EQ(std::chrono::floor<Seconds>(elapsed()), 140s);
     });
 }
