@@ -176,6 +176,19 @@ int lstat64(const char* path, struct stat64* status) noexcept {
     return lstat(path, reinterpret_cast<struct stat*>(status));
 }
 
+// A library that was built for glibc 2.32 or older calls these instead. GCC's libstdc++ can be such a library.
+int __xstat(int /*version*/, const char* path, struct stat* status) noexcept {
+    return stat(path, status);
+}
+
+int __lxstat(int /*version*/, const char* path, struct stat* status) noexcept {
+    return lstat(path, status);
+}
+
+int __fxstat(int /*version*/, int descriptor, struct stat* status) noexcept {
+    return fstat(descriptor, status);
+}
+
 int access(const char* path, int mode) noexcept {
     struct stat status{};
     return files_for(path, Use::read) ? stat(path, &status) : REAL(access)(path, mode);
