@@ -19,7 +19,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from xml.sax.saxutils import escape
 
-from .common import ToolError, cache_dir, file_lock, free_port
+from .common import ToolError, cache_dir, file_lock, free_port, pidfd_open
 from .maven import fetch_jars
 
 # Pinned: results must not change because a mirror has something newer today.
@@ -245,7 +245,7 @@ class Node:
         # `pid` no longer knows it then, its start time still does.
         try:
             saved = json.loads(self._pid_file.read_text())
-            handle = os.pidfd_open(int(saved["pid"]))
+            handle = pidfd_open(int(saved["pid"]))
         except (OSError, ValueError):
             return True
         try:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import ctypes
 import errno
 import fcntl
 import os
@@ -29,6 +30,15 @@ def state_dir() -> Path:
 def clang_tool(name: str, version: int) -> str:
     """The command of a clang tool: the version that CI runs, or else the system's default."""
     return f"{name}-{version}" if shutil.which(f"{name}-{version}") else name
+
+
+def pidfd_open(pid: int) -> int:
+    """A descriptor that is readable after the process ends. A Python that was built for an old kernel has no os.pidfd_open."""
+    number = 434  # on x86_64 and on aarch64
+    handle: int = ctypes.CDLL(None, use_errno=True).syscall(ctypes.c_long(number), ctypes.c_long(pid), ctypes.c_long(0))
+    if handle < 0:
+        raise OSError(ctypes.get_errno(), f"pidfd_open({pid}): {os.strerror(ctypes.get_errno())}")
+    return handle
 
 
 @contextlib.contextmanager
