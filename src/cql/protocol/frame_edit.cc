@@ -9,9 +9,10 @@
 
 namespace penumbra::cql {
 
-void append_execute(Bytes& out, const FrameView& frame, const ExecutedView& execute, const ParametersView& parameters,
-                    std::int16_t stream, BytesView id, std::optional<std::int64_t> micros,
-                    std::optional<Consistency> level) {
+// Each forwarded request passes here. GCC would call the general vector::insert, and inlining drops its unused cases.
+[[gnu::flatten]] void append_execute(Bytes& out, const FrameView& frame, const ExecutedView& execute,
+                                     const ParametersView& parameters, std::int16_t stream, BytesView id,
+                                     std::optional<std::int64_t> micros, std::optional<Consistency> level) {
     ASSERT(id.size() == execute.id.size());
     const auto start = out.size();
     out.insert(out.end(), frame.whole.begin(), frame.whole.end());
