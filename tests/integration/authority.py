@@ -15,7 +15,7 @@ class Authority:
         self.home, self.ca = home, home / "ca.pem"
         home.mkdir(parents=True)
         self._openssl("req", "-x509", *self._new_key("ca"), "-out", "ca.pem", "-days", "30", "-subj", f"/CN={name}",
-                      "-addext", "basicConstraints=critical,CA:TRUE")
+                      "-addext", "basicConstraints=critical,CA:TRUE", "-addext", "keyUsage=critical,keyCertSign,cRLSign")
 
     def issue(self, name: str, names: str = "", *, subject: str = "") -> tuple[Path, Path]:
         """Replaces what is there by rename, the key first: a reader in between finds a pair that does not fit.

@@ -659,13 +659,11 @@ TEST_F(ConnectionTest, WhateverThePeerDoesEachRequestHasOneOutcomeAndItsOwn) {
             while (!owed.empty() && random() % 3 != 0) answer(random() % owed.size());
         };
         std::vector<std::unique_ptr<Probe>> probes;
-        std::size_t cancelled = 0;
         for (int i = 0; i < 60; ++i) {
             auto probe = std::make_unique<Probe>("SELECT " + std::to_string(seed * 1000 + i), options.version);
             const bool sent = send(*probe);
             if (sent && random() % 5 == 0) {
                 loop.on([&] { probe->cancel(); });
-                ++cancelled;
                 EXPECT_FALSE(probe->is_pending());
             } else if (sent) {
                 probes.push_back(std::move(probe));

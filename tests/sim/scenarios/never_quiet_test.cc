@@ -102,7 +102,7 @@ class BusyTenant {
     /// The first command must succeed.
     void switch_quickly(const std::string& phase = "target_primary") {
         succeed(world_, {"switch", "acme", "--to", phase});
-        const auto& last = scenario_.get("/v1/migrations/acme").at("last_switch").as_object();
+        const auto last = scenario_.get("/v1/migrations/acme").at("last_switch").as_object();
         EXPECT_LT(last.at("wait_ms").to_number<double>(), 100);
     }
     void expect_equal_in_the_end(const std::string& query) {
