@@ -13,6 +13,7 @@
 #include "proxy/ddl/role_change.h"
 #include "proxy/ddl/schema_change.h"
 #include "proxy/ddl/truncate.h"
+#include "proxy/request/request_rules.h"
 #include "proxy/shard/request_cost.h"
 #include "proxy/system_tables/virtual_answer.h"
 
@@ -64,11 +65,17 @@ bool is_outside_migrations(const ShardServices& shard, const PlanPart& part) {
 }
 
 /// A PREPARE has no effect, and gives the cluster's own error for a missing table. Applications match that text.
+/// A server forgets the statements of a dropped table, so `stale` is answered UNPREPARED. It may be null.
 Task<void> explain_unknown_table(ShardServices* shard, ClientPtr client, std::int16_t stream, Bytes prepare,
-                                 std::string keyspace, Deadline by) {
+                                 std::string keyspace, PreparedPtr stale, Deadline by) {
     const auto side = routing::primary_of(shard->router()->default_phase());
     const auto reply = co_await ask_primary(client, side, std::move(keyspace), std::move(prepare), by);
-    if (refusal_code(reply)) {
+    const auto code = refusal_code(reply);
+    if (stale && code == cql::ErrorCode::invalid) {
+        client->reply_unprepared(stream, stale->text->id);
+        co_return;
+    }
+    if (code) {
         reply_outcome(*client, stream, reply, side);
         co_return;
     }
@@ -174,7 +181,12 @@ bool refuse_unknown_table(ShardServices& shard, const ClientRequest& request, bo
     cql::encode_prepare(prepare, {.version = request.version}, piece.cql());
     const auto& keyspace = piece.prepared ? piece.prepared->text->keyspace : request.keyspace;
     const Deadline by{request.deadline.at()};  // The reload has used a part of the request's time.
-    auto work = explain_unknown_table(&shard, request.client, request.stream, std::move(prepare), keyspace, by);
+    // A driver would never stop if the other cluster accepted its next PREPARE.
+    const bool fails_again =
+        routing::primary_of(preparing_phase(*piece.plan, shard)) == routing::primary_of(router.default_phase());
+    auto stale = fails_again ? (piece.asked ? piece.asked : piece.prepared) : nullptr;
+    auto work = explain_unknown_table(&shard, request.client, request.stream, std::move(prepare), keyspace,
+                                      std::move(stale), by);
     shard.tasks().spawn(run_as_request(&shard, request.client, request.frame.size(), std::move(work)));
     return true;
 }

@@ -54,6 +54,8 @@ class Client {
 
     /// Errc::server has the CQL error code as its detail. After Errc::unavailable the request was not sent.
     Result<ResultSet> execute(const Request& request);
+    /// False after UNPREPARED, until a PREPARE succeeds.
+    bool has_prepared(const std::string& text) const { return prepared_.contains(text); }
 
   private:
     struct Prepared {

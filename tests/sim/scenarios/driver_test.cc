@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 #include <gmock/gmock.h>
 
+#include "sim/os/simulation.h"
 #include "sim/scenarios/scenario.h"
 
 namespace penumbra::sim::rounds {
@@ -170,6 +171,21 @@ TEST(Driver, GetsTheServersErrorForAPreparedStatementOfADroppedTable) {
         std::this_thread::sleep_for(dropped_at - elapsed());
         world.site(Side::source).execute("DROP TABLE shop.orders");
         for (auto& driver : drivers) driver.join();
+    });
+}
+
+/// A server answers UNPREPARED, and drivers report the failure of the next PREPARE.
+TEST(Driver, PreparesAShadowedWriteAgainAfterItsTableIsDropped) {
+    Scenario::play({}, [](Scenario& scenario) {
+        scenario.begin("acme", Phase::shadow_sync);
+        Client client(scenario.deployment().contact_points());
+        const Request write{"UPDATE shop.orders SET n = 1 WHERE tenant_id = 'acme' AND id = 1", {}, true};
+        ASSERT_TRUE(client.execute(write));
+        ASSERT_TRUE(client.execute({"DROP TABLE shop.orders"}));
+        const auto result = client.execute(write);
+        ASSERT_FALSE(result);
+        EXPECT_FALSE(client.has_prepared(write.text));
+        EXPECT_THAT(result.error().what, HasSubstr("orders does not exist"));
     });
 }
 
