@@ -59,7 +59,7 @@ Task<Status> RightsCheck::read(Side side, Deadline by) {
     for (auto& [id, attempt] : cluster.attempts) {
         const bool is_same = can_login(cluster.roles.value(), attempt.user) == can_login(read.value(), attempt.user);
         if (is_same || INJECT("control.keep_attempt_across_login")) continue;
-        attempt.hash.clear();
+        attempt.hash.reset();
         attempt.due_at = {};
     }
     cluster.roles = std::move(read).value();

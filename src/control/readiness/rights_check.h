@@ -51,7 +51,8 @@ class RightsCheck {
     /// A cluster's answer to one password of a client.
     struct Attempt {
         std::string user;
-        std::string hash;  ///< that the role had
+        /// The role's hash at that time, which is empty for a missing role. Nothing once the attempt is outdated.
+        std::optional<std::string> hash;
         bool is_accepted = false;
         SteadyTime due_at;
     };

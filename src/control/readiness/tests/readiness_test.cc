@@ -698,6 +698,36 @@ TEST(HiddenSettings, AStatementIsPreparedAgainAfterTenMinutes) {
     EXPECT_FALSE(passes_after(Seconds(1)));
 }
 
+Task<void> read_roles_once(RightsCheck* rights) {
+    const auto read = co_await rights->read_both(Deadline::never());
+    EXPECT_TRUE(read);
+}
+
+TEST(RightsCheck, ALoginThatACacheAcceptsAfterItsRoleIsDroppedIsTriedAgainSoon) {
+    ManualClock clock;
+    Shard shard{"control", clock};
+    proxy::Usage usage;
+    PlayedProbe source;
+    PlayedProbe target;
+    const proxy::LoginPolicy policy;
+    RightsCheck rights(usage, {&source, &target}, policy);
+    const auto login = cluster::plain_login({"app", "secret"});
+    usage.add_login(1, "app", {login, login}, clock.now());
+    source.roles.checks_passwords = target.roles.checks_passwords = true;
+    const auto findings_after = [&](Nanos time) {
+        clock.advance(time);
+        testing::run_here(shard, read_roles_once(&rights));
+        return rights.compare(routing::Side::target, {{"shop", "orders"}}).value().gained.size();
+    };
+    target.roles.roles["app"].can_login = target.users["app"].unlimited = true;
+    target.roles.roles["app"].hash = "hash";
+    EXPECT_EQ(findings_after(Seconds(1)), 1U);
+    target.roles.roles.clear();
+    EXPECT_EQ(findings_after(Seconds(10)), 1U) << "the cache accepts the password";
+    target.users.clear();
+    EXPECT_EQ(findings_after(Seconds(10)), 0U);
+}
+
 TEST(UsageKeeper, AGapStandsForEachNewEntryThatFindsNoRoom) {
     using Kind = proxy::UsageGap::Kind;
     const testing::TempDirectory directory;
