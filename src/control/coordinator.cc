@@ -36,7 +36,7 @@ Task<Status> Coordinator::start() {
         // A cancel that was cut off between its phase and its journal; forgetting twice does no harm.
         if (!routing::is_shadowed(migration.phase)) surroundings_.owed.forget(id);
     }
-    co_await closer_.load();
+    AWAIT_OK(closer_.load());
     closer_.see_pending_changes();
     tables_.observe(surroundings_.schemas());
     co_await restore_check_.poll();

@@ -19,12 +19,12 @@ TableCloser::TableCloser(const CoordinatorOptions& options, const Surroundings& 
     }
 }
 
-Task<void> TableCloser::load() {
+Task<Status> TableCloser::load() {
     constexpr std::size_t kMostInherited = 20'000;
     auto& record = book_.service;
     for (const auto& closed : record.unready)
         unbuilt_[closed.rows == routing::ClosedTable::Rows::on_target ? 1 : 0].push_back(closed);
-    if (!surroundings_.others) co_return;
+    if (!surroundings_.others) co_return ok();
     // A leader announces the default scope while it has a change to apply. Without that the list may be stale, because
     // a leader of an older release does not keep it. An unconfirmed DROP is not announced, and is harmless if stale.
     if (!surroundings_.others->awaits_journal(routing::kDefaultScope) || INJECT("control.forget_stored_ddl")) {
@@ -37,6 +37,22 @@ Task<void> TableCloser::load() {
     while (record.inherited_ddl.size() > kMostInherited) record.inherited_ddl.erase(record.inherited_ddl.begin());
     for (const auto& change : record.pending_ddl) record.inherited_ddl.insert(change.at);
     co_await surroundings_.pending_ddl->inherit(record.pending_ddl, record.inherited_ddl);
+    removals_since_ = Shard::here().clock().wall_micros();
+    const auto removals = record.removals;
+    for (const auto& removal : removals) {
+        removals_since_ = std::min(removals_since_, removal.at);
+        AWAIT_OK(surroundings_.pending_ddl->adopt(removal));
+    }
+    co_return ok();
+}
+
+std::vector<schema::Removal> TableCloser::removals_to_store() const {
+    // Otherwise this leader has every pending write, and hands the times over with them.
+    if (!surroundings_.others || !surroundings_.others->awaits_any_journal() || INJECT("control.keep_removals_on_disk"))
+        return {};
+    auto removals = surroundings_.pending_ddl->removals();
+    std::erase_if(removals, [this](const auto& removal) { return removal.at < removals_since_; });
+    return removals;
 }
 
 bool TableCloser::see_pending_changes() {
@@ -60,7 +76,10 @@ bool TableCloser::see_pending_changes() {
         }
     }
     std::ranges::stable_sort(pending, {}, &schema::OwedSchemaChange::at);
-    if (std::ranges::equal(all, record.unready) && pending == record.pending_ddl) return false;
+    auto removals = removals_to_store();
+    if (std::ranges::equal(all, record.unready) && pending == record.pending_ddl && removals == record.removals)
+        return false;
+    record.removals = std::move(removals);
     record.unready.assign(all.begin(), all.end());
     record.pending_ddl = std::move(pending);
     return true;

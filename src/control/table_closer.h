@@ -20,13 +20,15 @@ class TableCloser {
                 const SchemaAdjuster& adjuster);
 
     /// Inherits the stored changes. What the record closes stays closed until see_builds() opens it.
-    Task<void> load();
+    Task<Status> load();
     /// These two return whether the record has changed.
     bool see_pending_changes();
     /// `arriving` are migrations that are about to fail over to the cluster.
     Task<bool> see_builds(routing::Side side, std::vector<routing::ScopeId> arriving, Nanos timeout);
 
   private:
+    std::vector<schema::Removal> removals_to_store() const;
+
     const CoordinatorOptions& options_;
     const Surroundings& surroundings_;
     Book& book_;
@@ -36,6 +38,7 @@ class TableCloser {
     std::array<Turnstile, 2> looks_;                            ///< by Side: an older answer must not open a view
     /// Tables whose data the next leader could remove again, because the store may still list an applied change.
     std::set<routing::ClosedTable> repeatable_;
+    std::int64_t removals_since_ = 0;  ///< the start of this term, or the oldest inherited removal
 };
 
 }  // namespace penumbra::control

@@ -100,6 +100,11 @@ bool Record::awaits(ScopeId id, std::optional<MemberId> from) const {
     });
 }
 
+bool Record::awaits_any() const {
+    return std::ranges::any_of(journals,
+                               [](const auto& entry) { return entry.second.state != FormerJournal::State::lost; });
+}
+
 bool Record::has_same_scopes_as(const Record& before) const {
     std::uint64_t moved = 0;
     for (const auto& [id, there] : scopes) {

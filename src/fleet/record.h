@@ -89,6 +89,7 @@ struct Record {
     bool descends_from(const Record& earlier) const;
     /// Whether a journal with writes of the scope is still expected, from that member or from any.
     bool awaits(ScopeId id, std::optional<MemberId> from = {}) const;
+    bool awaits_any() const;
     /// Since then only scopes that were shadowed have changed their phase. What belongs to them is the same: scopes are
     /// edited in source_only alone.
     bool has_same_scopes_as(const Record& before) const;

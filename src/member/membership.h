@@ -113,6 +113,7 @@ class Membership final : public control::Others {
     void withdraw(routing::ScopeId scope) override;
     void give_up(const Error& why) override;
     bool awaits_journal(routing::ScopeId scope) const override { return member_.record().awaits(scope); }
+    bool awaits_any_journal() const override { return member_.record().awaits_any(); }
     sync::TableKeys awaited_tables() const override { return member::awaited_tables(member_.record()).open; }
     bool leads() const override { return standing_->leads(); }
     bool may_resync(routing::ScopeId scope) const override;

@@ -8,6 +8,23 @@
 
 namespace penumbra::schema {
 
+/// The keyspace and the table, type, … that a statement changes; the name is empty for a whole keyspace.
+struct SchemaObject {
+    std::string keyspace;
+    std::string name;
+    bool meets(const SchemaObject& other) const {
+        return keyspace == other.keyspace && (name.empty() || other.name.empty() || name == other.name);
+    }
+    bool operator==(const SchemaObject&) const = default;
+};
+
+/// A statement that removes data of a table or keyspace: see EmptiedTables.
+struct Removal {
+    SchemaObject object;
+    std::int64_t at = 0;
+    bool operator==(const Removal&) const = default;
+};
+
 /// When the latest statement began that removes data of a table. It keeps kKept tables, and counts every table as
 /// emptied up to the latest time that it forgot. Not thread-safe.
 class EmptiedTables {

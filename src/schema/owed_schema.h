@@ -27,14 +27,6 @@
 
 namespace penumbra::schema {
 
-/// The keyspace and the table, type, … that a statement changes; the name is empty for a whole keyspace.
-struct SchemaObject {
-    std::string keyspace;
-    std::string name;
-    bool meets(const SchemaObject& other) const {
-        return keyspace == other.keyspace && (name.empty() || other.name.empty() || name == other.name);
-    }
-};
 SchemaObject object_of(const cql::Statement& statement, std::string_view keyspace);
 /// The table or view whose requests a statement affects, or else its keyspace. The table of a DROP INDEX is looked up
 /// in `schema`, which may be null.
@@ -49,12 +41,6 @@ struct SeenTable {
     std::string keyspace;
     std::string name;
     std::string identity;  ///< empty: it is gone
-};
-
-/// A statement that removes data of a table or keyspace: see EmptiedTables.
-struct Removal {
-    SchemaObject object;
-    std::int64_t at = 0;
 };
 
 /// Where that outlives the process. Called on any shard; each call is on disk when it returns.
@@ -88,6 +74,7 @@ class OwedSchema {
         Task<void> prepare() const;
         /// Call it when the primary has accepted the statement. See was_cleared_since(). A disk error is logged.
         Task<void> confirm() const;
+        bool removes_data() const { return removal_.has_value(); }
 
       private:
         OwedSchema& owed_;

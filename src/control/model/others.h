@@ -35,6 +35,7 @@ class Others {
     virtual void give_up(const Error& why) = 0;
     /// Whether a former leader has pending writes of the scope that are still expected.
     virtual bool awaits_journal(routing::ScopeId scope) const = 0;
+    virtual bool awaits_any_journal() const = 0;
     /// The tables of those writes.
     virtual sync::TableKeys awaited_tables() const { return {sync::kAnyTable}; }
     /// False once the lease has run out: another proxy may lead, and know later writes.

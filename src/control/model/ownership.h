@@ -13,6 +13,7 @@
 #include "cql/schema/schema.h"
 #include "routing/closures.h"
 #include "routing/router.h"
+#include "schema/emptied_tables.h"
 #include "schema/owed_schema_change.h"
 
 /// Which migration owns a row follows from the migrations' scopes and the table's tenant key. Both are stored, so a
@@ -79,6 +80,8 @@ struct ServiceRecord {
     std::vector<schema::OwedSchemaChange> pending_ddl = {};
     /// The times of the changes that a leader took from `pending_ddl`. A former leader may still have them on its disk.
     std::set<std::int64_t> inherited_ddl = {};
+    /// While the journal of a former leader is missing: the TRUNCATEs and DROPs that may have overtaken its writes.
+    std::vector<schema::Removal> removals = {};
 
     bool operator==(const ServiceRecord&) const = default;
 };

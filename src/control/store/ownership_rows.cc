@@ -82,6 +82,12 @@ ServiceRecord service_from(const json::value& in) {
     if (const auto* inherited = in.as_object().if_contains("inherited_ddl")) {
         for (const auto& at : inherited->as_array()) record.inherited_ddl.insert(at.as_int64());
     }
+    if (const auto* removals = in.as_object().if_contains("removals")) {
+        for (const auto& one : removals->as_array()) {
+            const auto text = [&one](std::size_t at) { return std::string(one.at(at).as_string()); };
+            record.removals.push_back({{text(0), text(1)}, one.at(2).as_int64()});
+        }
+    }
     if (const auto* look = in.as_object().if_contains("first_look"))
         record.first_look = static_cast<ServiceRecord::Look>(look->to_number<int>());
     if (const auto* tenants = in.as_object().if_contains("former_tenants")) {
@@ -105,6 +111,8 @@ RowChange service_note(const ServiceRecord& record) {
     json::array rings;
     for (const auto& ring : record.rings)
         rings.push_back(json::object{{"hosts", json::value_from(ring.hosts)}, {"at", ring.changed_at}});
+    json::array removals;
+    for (const auto& [object, at] : record.removals) removals.push_back(json::array{object.keyspace, object.name, at});
     const json::object all{
         {"unready", std::move(unready)},
         {"unconfirmed", json::array(record.unconfirmed.begin(), record.unconfirmed.end())},
@@ -117,6 +125,7 @@ RowChange service_note(const ServiceRecord& record) {
         {"replicas", json::value_from(record.replicas)},
         {"rings", std::move(rings)},
         {"inherited_ddl", json::array(record.inherited_ddl.begin(), record.inherited_ddl.end())},
+        {"removals", std::move(removals)},
         {"node_starts", std::move(starts)}};
     return note_change(kServiceNote, json::serialize(all));
 }

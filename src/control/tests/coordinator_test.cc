@@ -120,6 +120,7 @@ class Agreeing final : public Others {
     void withdraw(routing::ScopeId) override {}
     void give_up(const Error&) override {}
     bool awaits_journal(routing::ScopeId) const override { return false; }
+    bool awaits_any_journal() const override { return false; }
     bool leads() const override { return true; }
     bool may_resync(routing::ScopeId) const override { return true; }
     std::optional<Phase> phase_of(routing::ScopeId) const override { return decided; }

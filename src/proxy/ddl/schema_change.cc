@@ -513,8 +513,8 @@ Task<void> change_schema(ShardServices* shard, ClientPtr client, std::int16_t st
     // The outcome of a pending change is read from the primary's schema, which must not stand in for an acceptance.
     const bool is_stored = work.wanted_there && (!client->identity().has_login() || !work.looks_applied());
     if (is_stored) change = co_await owed.begin(std::move(change));
-    // The next leader must finish it before a client creates the table or the column again.
-    if (shard->fleet() && is_stored && change.is_unconfirmed_drop()) co_await Work::publish_pending(&work);
+    // The next leader must finish it before a client creates the table or the column again, and replay no older write.
+    if (shard->fleet() && announcement.removes_data()) co_await Work::publish_pending(&work);
     if (is_stored && schema::changes_default_ttl(change) && !INJECT("proxy.overtake_write_with_default_ttl"))
         co_await await_earlier_writes(&work);
     if (!in_passing) reply = co_await work.ask();

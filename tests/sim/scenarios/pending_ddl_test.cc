@@ -126,8 +126,9 @@ TEST(PendingDdl, TheNextLeaderReplaysNoWriteOverATruncate) {
     });
 }
 
-TEST(PendingDdl, NoLeaderReplaysAWriteOverTheTruncateOfAnother) {
-    Scenario::play({"fleet"}, [](Scenario& scenario) {
+/// The first leader is down with a pending write. The second one truncates its table, and then ends.
+void truncate_on_the_next_leader(void (*end)(Scenario&, Deployment::Proxy&)) {
+    Scenario::play({"fleet"}, [end](Scenario& scenario) {
         auto& world = scenario.world();
         scenario.begin("acme", routing::Phase::shadow_sync);
         auto& first = scenario.leader();
@@ -139,11 +140,20 @@ TEST(PendingDdl, NoLeaderReplaysAWriteOverTheTruncateOfAnother) {
         auto& second = scenario.leader();
         std::this_thread::sleep_for(Seconds(8));  // It connects to the target.
         ASSERT_TRUE(world.session.change_schema(partition.table(), "TRUNCATE shop.orders"));
-        ASSERT_TRUE(scenario.deployment().stop(second));
+        end(scenario, second);
         EXPECT_NE(&scenario.leader(), &second);
         expect_no_row_returns(scenario);
         EXPECT_TRUE(world.rows_on(Side::source, partition).empty());
     });
+}
+
+TEST(PendingDdl, NoLeaderReplaysAWriteOverTheTruncateOfAnother) {
+    truncate_on_the_next_leader(
+        [](Scenario& scenario, Deployment::Proxy& leader) { ASSERT_TRUE(scenario.deployment().stop(leader)); });
+}
+
+TEST(PendingDdl, NoLeaderReplaysAWriteOverTheTruncateOfALostOne) {
+    truncate_on_the_next_leader(lose_disk);
 }
 
 TEST(PendingDdl, ATruncateWaitsForAReplayToThePrimary) {
