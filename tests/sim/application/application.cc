@@ -158,8 +158,9 @@ void Session::send_random(Dice& dice) {
 void Session::reset_excused(Dice& dice) {
     for (auto* partition : application_.tables.partitions()) {
         if (!partition->needs_reset || partition->is_being_written()) continue;
-        partition->was_reset = write(*partition, partition_deletion(partition->table()), dice);
-        if (!partition->was_reset) return;
+        if (!write(*partition, partition_deletion(partition->table()), dice)) return;
+        // A cluster may have lost a tombstone with a later timestamp, which the model still has.
+        partition->was_reset = !partition->was_last_write_overtaken();
         partition->needs_reset = false;
     }
 }

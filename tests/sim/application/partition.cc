@@ -125,6 +125,7 @@ void Partition::end(Outcome outcome) {
     auto write = std::exchange(write_, std::nullopt).value();
     const auto& change = write.mutation;
     last_write_ended_ = elapsed();
+    was_last_write_overtaken_ = write.is_overtaken;
     if (change.deletes && !change.row) last_deletion_ended_ = elapsed();
     if (change.ttl && outcome != Outcome::not_applied) {
         const auto late = kExpiresLate + (outcome == Outcome::unknown ? kAppliedLate : Seconds(0)) +

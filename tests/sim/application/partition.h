@@ -52,6 +52,8 @@ class Partition {
     /// A write of unknown outcome may be applied at any time.
     bool may_have_changed_since(Nanos time) const { return write_ || last_write_ended_ >= time || states_.size() > 1; }
     bool was_deleted_since(Nanos time) const { return last_deletion_ended_ >= time; }
+    /// Whether an earlier write has a later timestamp than the last one.
+    bool was_last_write_overtaken() const { return was_last_write_overtaken_; }
     /// A copy had to guess whether this row has a marker, so only one cluster may keep it without its cells.
     bool was_blurred(int row) const { return ever_blurred_rows_.contains(row); }
     bool has_unknown_write() const { return states_.size() > 1; }
@@ -120,6 +122,7 @@ class Partition {
     Nanos last_write_ended_{};
     Nanos last_deletion_ended_{};  ///< of the whole partition
     std::int64_t newest_timestamp_ = 0;
+    bool was_last_write_overtaken_ = false;
     std::vector<PastState> past_;
     std::vector<Expiry> expiries_;
     std::set<int> blurred_rows_;  ///< may or may not exist while they have no cells

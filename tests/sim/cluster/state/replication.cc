@@ -82,6 +82,8 @@ void Replication::apply_due() {
         deliveries_.erase(deliveries_.begin());
         const auto& node = cluster_.nodes[delivery.node];
         const auto& write = delivery.write;
+        // Only the leader of a counter update stores hints, with the shard that it has written.
+        if (delivery.is_hint && write->mutation.table->is_counter && !write->has_arrived) continue;
         if (!node.is_up) {
             keep_hint(write, delivery.node);
         } else if (delivery.is_hint && due < node.faults.misses_writes) {
