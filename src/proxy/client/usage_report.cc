@@ -87,7 +87,7 @@ void report_login(Usage& usage, const ClientIdentity& client, SteadyTime now) {
     usage.add_login(client.id(), client.user(), logins, now);
 }
 
-void report_usage(Usage& usage, const ClientIdentity& client, const cql::Statement& statement, const PlanPart& part,
+void report_usage(Usage& usage, const ClientIdentity* client, const cql::Statement& statement, const PlanPart& part,
                   const cql::Schema* schema, SteadyTime now) {
     const auto* table = schema ? schema->table(part.keyspace, part.table) : nullptr;
     if (!table || routing::is_system_keyspace(part.keyspace)) return;
@@ -100,11 +100,12 @@ void report_usage(Usage& usage, const ClientIdentity& client, const cql::Stateme
     // The range of a statement that was not understood may end early.
     const auto own_text =
         statement.kind == cql::StatementKind::batch ? child->range.in(statement.text) : statement.text;
-    if (client.login(routing::Side::source, Role::primary) || client.login(routing::Side::target, Role::primary)) {
-        report_login(usage, client, now);
+    const auto has_login = [client](routing::Side side) { return client->login(side, Role::primary) != nullptr; };
+    if (client != nullptr && std::ranges::any_of(routing::kSides, has_login)) {
+        report_login(usage, *client, now);
         auto required = required_permissions(*child, *table, used);
         add_function_calls(own_text, *schema, used, required);
-        for (const auto& permission : required) usage.add_permission(client.user(), permission, now);
+        for (const auto& permission : required) usage.add_permission(client->user(), permission, now);
     }
     if (usage.see_statement(used, part.shape, now)) return;
     const auto text = without_literals(own_text);

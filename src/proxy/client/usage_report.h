@@ -12,8 +12,8 @@ namespace penumbra::proxy {
 void report_login(Usage& usage, const ClientIdentity& client, SteadyTime now);
 
 /// Records one part of a statement that a cluster has executed for `client`. `statement` is the whole parsed text.
-/// `schema` may be null.
-void report_usage(Usage& usage, const ClientIdentity& client, const cql::Statement& statement, const PlanPart& part,
+/// Without a `client` it records only the shape. `schema` may be null.
+void report_usage(Usage& usage, const ClientIdentity* client, const cql::Statement& statement, const PlanPart& part,
                   const cql::Schema* schema, SteadyTime now);
 
 /// Records for the plan's tables that the shadow has refused a request which the primary executed. `incident` has the

@@ -364,7 +364,11 @@ void Exchange::on_primary_end(const cql::FrameView* frame, const Error* error) {
     } else if (request_.is_read() && (retry_shared_read(frame) || retry_trace(frame))) {
         return;
     }
-    if (primary_.is_ok()) report_executed(shard_, request_);
+    if (primary_.is_ok()) {
+        report_executed(shard_, request_);
+    } else if (!INJECT("proxy.forget_failed_statement")) {
+        report_failed(shard_, request_, frame);
+    }
     if (flags_.is_handed_over && !primary_.is_ok() && !INJECT("proxy.refuse_handed_over_write")) [[unlikely]] {
         // A refusal would tell the client that nothing was applied. The write becomes pending for the present shadow.
         const auto phase = shard_.router()->of_scope(request_.scopes.front()).route.phase;

@@ -33,7 +33,7 @@ void report_part(ShardServices& shard, const ClientRequest& request, const Piece
     const auto* schema = shard.router()->schema().get();
     const auto now = Shard::here().now();
     const auto whole = cql::parse(piece.cql());
-    report_usage(usage, client, whole, part, schema, now);
+    report_usage(usage, &client, whole, part, schema, now);
     const auto* table = schema ? schema->table(part.keyspace, part.table) : nullptr;
     if (!table) return;
     const UsedTable used(part.keyspace, table->is_view ? table->base : table->name);
@@ -174,6 +174,21 @@ void report_executed(ShardServices& shard, const ClientRequest& request) {
             report_json_statics(shard, request);
     }
     for_each_observation(request, [&shard](const sync::Observation& one) { report_observation(shard, one); });
+}
+
+void report_failed(ShardServices& shard, const ClientRequest& request, const cql::FrameView* error) {
+    const auto code =
+        error != nullptr ? cql::peek_error_code(*error) : Result<cql::ErrorCode>(cql::ErrorCode::server_error);
+    if (request.is_prepare() || !code || code.value() >= cql::ErrorCode::syntax_error) return;
+    const auto now = Shard::here().now();
+    for (const auto& piece : request.pieces) {
+        for (const auto& part : piece.plan->parts) {
+            // The key differs from that of a success, which records more.
+            if (!shard.stats().usage_filter.is_due(~part.shape, now)) continue;
+            report_usage(*shard.context().usage, nullptr, cql::parse(piece.cql()), part, shard.router()->schema().get(),
+                         now);
+        }
+    }
 }
 
 bool has_ttl(const TtlObservation& statement, const cql::ValuesView& values) {

@@ -13,6 +13,9 @@ void report_conditions(const ClientRequest& request, ConditionUse& use);
 
 /// Records a request that the primary has executed: its user and shapes, and statements that may not survive a switch.
 void report_executed(ShardServices& shard, const ClientRequest& request);
+/// Records the shapes of a request that has timed out or found no replica, because a rare statement may not come again
+/// before a switch. It proves no right of its user. `error` is the primary's response, or null without one.
+void report_failed(ShardServices& shard, const ClientRequest& request, const cql::FrameView* error);
 
 /// For a write whose client's timestamp is not ClientClocks::is_near() the shard's time. Names a client with a wrong
 /// clock.

@@ -58,6 +58,20 @@ TEST(GateCapacities, ARefusedStatementOutlivesManyHarmlessOnes) {
     });
 }
 
+TEST(GateCapacities, AStatementThatHasOnlyTimedOutCounts) {
+    Scenario::play({}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        scenario.begin("acme", routing::Phase::shadow_sync);
+        world.site(routing::Side::target).cluster().refuse_statements_with("nightly");
+        auto& source = world.site(routing::Side::source).cluster();
+        source.miss_reads(0, Seconds(60));
+        Client client(scenario.deployment().contact_points());
+        ASSERT_FALSE(client.execute({"SELECT n AS nightly FROM shop.orders WHERE tenant_id = 'acme'"}));
+        source.heal();
+        EXPECT_THAT(dry_switch(scenario), testing::HasSubstr("the target refuses `select n as nightly"));
+    });
+}
+
 TEST(GateCapacities, ADistantTargetPreparesManyStatementsInTime) {
     Scenario::play({}, [](Scenario& scenario) {
         scenario.begin("acme", routing::Phase::shadow_sync);

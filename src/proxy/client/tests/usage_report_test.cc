@@ -20,7 +20,7 @@ class UsageReports : public PlannedRequest {
         ClientIdentity client;
         client.accepted(Side::source, cluster::plain_login({"alice", "a"}), {}, true);
         Usage usage;
-        report_usage(usage, client, cql::parse(text), plan(text).pieces.front().plan->parts.front(), &schema, {});
+        report_usage(usage, &client, cql::parse(text), plan(text).pieces.front().plan->parts.front(), &schema, {});
         const auto used = usage.of({{"app", "rows"}}, SteadyTime::min());
         std::vector<std::string> names;
         for (const auto& one : used.users.at(0).permissions) {
@@ -51,7 +51,7 @@ TEST_F(UsageReports, EachRestrictionOfAMaskedColumnRequiresSelectMasked) {
     const auto is_required = [&](const std::string& more) {
         const auto text = "SELECT * FROM app.rows WHERE tenant = 'acme'" + more;
         Usage usage;
-        report_usage(usage, client, cql::parse(text), plan(text).pieces.front().plan->parts.front(), &schema, {});
+        report_usage(usage, &client, cql::parse(text), plan(text).pieces.front().plan->parts.front(), &schema, {});
         const auto used = usage.of({{"app", "rows"}}, SteadyTime::min());
         return std::ranges::count(used.users.at(0).permissions, Permission::select_masked,
                                   &UsedPermission::permission) > 0;
