@@ -27,7 +27,7 @@ def running_node(home: Path) -> Iterator[list[str]]:
         fetch(version)
     variables = {"PATH": f"{program('kubelet').parent}:{os.environ['PATH']}", "KUBECONFIG": home / "kubeconfig",
                  "KUBECACHEDIR": home / "cache", "XDG_STATE_HOME": home / "state",
-                 "JAVA_DRIVER": fetch_jars("java-driver", "4.19.2", ["org.apache.cassandra:java-driver-core"])}
+                 "JAVA_DRIVER": fetch_jars("java-driver", "4.19.4", ["org.apache.cassandra:java-driver-core"])}
     with isolated(home) as enter:
         inside = [*enter, *(f"{name}={value}" for name, value in variables.items())]
         subprocess.run([*inside, sys.executable, str(HERE / "node.py"), str(home), *map(str, images)], check=True)
