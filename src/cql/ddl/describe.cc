@@ -7,6 +7,7 @@
 
 #include "cql/ddl/table_options.h"
 #include "cql/schema/index_columns.h"
+#include "cql/types/text.h"
 
 namespace penumbra::cql::ddl {
 
@@ -186,12 +187,7 @@ bool can_carry(std::string_view option, const Schema& to) {
 }
 
 std::string quote_text(std::string_view text) {
-    std::string quoted = "'";
-    for (const char c : text) {
-        quoted += c;
-        if (c == '\'') quoted += c;
-    }
-    return quoted + "'";
+    return enquote(text, '\'');
 }
 
 std::vector<std::string> missing_statements(const Schema& from, const Schema& to,

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <array>
-#include <cctype>
 #include <set>
 #include <string_view>
 #include <utility>
@@ -10,15 +9,15 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "cql/types/text.h"
+
 namespace penumbra::cql::ddl {
 
 namespace {
 
 /// Without the package, and in lower case.
 std::string plain_name(std::string_view text) {
-    std::string name(text.substr(text.starts_with("org.") || text.starts_with("com.") ? text.rfind('.') + 1 : 0));
-    for (auto& c : name) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
-    return name;
+    return lowercase_of(text.substr(text.starts_with("org.") || text.starts_with("com.") ? text.rfind('.') + 1 : 0));
 }
 
 /// An option that Penumbra does not know counts.

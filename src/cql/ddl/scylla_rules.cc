@@ -1,9 +1,7 @@
 #include "cql/ddl/scylla_rules.h"
 
 #include <algorithm>
-#include <cctype>
 #include <charconv>
-#include <initializer_list>
 #include <optional>
 
 #include <fmt/format.h>
@@ -11,6 +9,7 @@
 
 #include "cql/language/parser.h"
 #include "cql/language/rewrite.h"
+#include "cql/types/text.h"
 
 namespace penumbra::cql::ddl {
 
@@ -18,10 +17,6 @@ namespace {
 
 /// The default of twcs_max_window_count.
 constexpr std::int64_t kMaxTimeWindows = 50;
-
-bool is_among(std::string_view word, std::initializer_list<std::string_view> words) {
-    return std::ranges::find(words, word) != words.end();
-}
 
 /// Zero for a text that is no 32-bit number.
 std::int64_t number_in(std::string_view text) {
@@ -87,8 +82,7 @@ void fit_compaction_values(OptionMap& compaction, std::vector<std::string>& reas
     for (const std::string_view key : {"enabled", "unchecked_tombstone_compaction"}) {
         const auto* option = compaction.find(key);
         if (option == nullptr || option->written != string_literal(option->value)) continue;
-        auto lowered = option->value;
-        for (auto& c : lowered) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
+        const auto lowered = lowercase_of(option->value);
         if (lowered == option->value) continue;
         compaction.set(key, lowered);
         reasons.push_back(fmt::format("ScyllaDB reads {} only in lower case", key));

@@ -3,37 +3,17 @@
 #include <algorithm>
 #include <array>
 #include <cctype>
-#include <initializer_list>
-#include <span>
 
 #include <fmt/format.h>
 
 #include "cql/ddl/option_map.h"
 #include "cql/ddl/scylla_rules.h"
 #include "cql/language/rewrite.h"
+#include "cql/types/text.h"
 
 namespace penumbra::cql::ddl {
 
 namespace {
-
-std::string upper(std::string_view text) {
-    std::string out(text);
-    for (auto& c : out) c = static_cast<char>(std::toupper(static_cast<unsigned char>(c)));
-    return out;
-}
-
-std::string lower(std::string_view text) {
-    std::string out(text);
-    for (auto& c : out) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
-    return out;
-}
-
-bool one_of(std::string_view word, std::span<const std::string_view> words) {
-    return std::find(words.begin(), words.end(), word) != words.end();
-}
-bool one_of(std::string_view word, std::initializer_list<std::string_view> words) {
-    return one_of(word, std::span(words.begin(), words.size()));
-}
 
 std::string_view without_package(std::string_view class_name) {
     const auto dot = class_name.rfind('.');
@@ -41,7 +21,7 @@ std::string_view without_package(std::string_view class_name) {
 }
 
 bool is_true(std::string_view value) {
-    return lower(value) == "true";
+    return lowercase_of(value) == "true";
 }
 
 /// `schema copy` asks for them in a keyspace with a vector index.
@@ -87,33 +67,34 @@ class Translator {
     std::vector<Change>& changes_;
 };
 
-constexpr auto kAnyCompaction =
-    std::to_array<std::string_view>({"class", "enabled", "tombstone_threshold", "tombstone_compaction_interval",
-                                     "log_all", "min_threshold", "max_threshold", "unchecked_tombstone_compaction",
-                                     "only_purge_repaired_tombstones", "provide_overlapping_tombstones"});
-constexpr auto kSizeTiered = std::to_array<std::string_view>({"min_sstable_size", "bucket_low", "bucket_high"});
+bool is_of_any_strategy(std::string_view key) {
+    return is_among(key, {"class", "enabled", "tombstone_threshold", "tombstone_compaction_interval", "log_all",
+                          "min_threshold", "max_threshold", "unchecked_tombstone_compaction",
+                          "only_purge_repaired_tombstones", "provide_overlapping_tombstones"});
+}
 
 /// What Cassandra's strategy takes: it refuses a statement for one sub-option more.
 bool takes_sub_option(std::string_view strategy, std::string_view key, const Dialect& to) {
     if (key == "provide_overlapping_tombstones") return to.cassandra_since(3, 11);
     if (strategy == "UnifiedCompactionStrategy") {
-        if (one_of(key, {"min_threshold", "max_threshold"})) return false;
-        return one_of(key, kAnyCompaction) ||
-               one_of(key, {"scaling_parameters", "target_sstable_size", "min_sstable_size", "base_shard_count",
-                            "sstable_growth", "max_sstables_to_compact", "flush_size_override",
-                            "expired_sstable_check_frequency_seconds", "unsafe_aggressive_sstable_expiration",
-                            "overlap_inclusion_method"});
+        if (is_among(key, {"min_threshold", "max_threshold"})) return false;
+        return is_of_any_strategy(key) ||
+               is_among(key, {"scaling_parameters", "target_sstable_size", "min_sstable_size", "base_shard_count",
+                              "sstable_growth", "max_sstables_to_compact", "flush_size_override",
+                              "expired_sstable_check_frequency_seconds", "unsafe_aggressive_sstable_expiration",
+                              "overlap_inclusion_method"});
     }
-    if (one_of(key, kAnyCompaction)) return true;
-    if (strategy == "SizeTieredCompactionStrategy") return one_of(key, kSizeTiered);
+    if (is_of_any_strategy(key)) return true;
+    const bool is_size_tiered = is_among(key, {"min_sstable_size", "bucket_low", "bucket_high"});
+    if (strategy == "SizeTieredCompactionStrategy") return is_size_tiered;
     if (strategy == "LeveledCompactionStrategy") {
         if (key == "single_sstable_uplevel") return to.cassandra_since(4, 0);
-        return one_of(key, {"sstable_size_in_mb", "fanout_size"}) || one_of(key, kSizeTiered);
+        return is_among(key, {"sstable_size_in_mb", "fanout_size"}) || is_size_tiered;
     }
     if (strategy == "TimeWindowCompactionStrategy") {
-        return one_of(key, kSizeTiered) ||
-               one_of(key, {"compaction_window_unit", "compaction_window_size", "timestamp_resolution",
-                            "expired_sstable_check_frequency_seconds", "unsafe_aggressive_sstable_expiration"});
+        return is_size_tiered ||
+               is_among(key, {"compaction_window_unit", "compaction_window_size", "timestamp_resolution",
+                              "expired_sstable_check_frequency_seconds", "unsafe_aggressive_sstable_expiration"});
     }
     return true;  // a class of somebody's own
 }
@@ -124,16 +105,15 @@ std::optional<std::string> Translator::compaction(const Options& context) {
     const std::string strategy(without_package(options->value_or("class", "")));
     std::string why;
     const bool unified = strategy == "UnifiedCompactionStrategy" && !to_.cassandra_since(5, 0);
-    const bool incremental =
-        one_of(strategy, {"IncrementalCompactionStrategy", "InMemoryCompactionStrategy"}) &&
-        (to_.is_cassandra() || to_.lacks(feature::kEnterprise));
+    const bool incremental = is_among(strategy, {"IncrementalCompactionStrategy", "InMemoryCompactionStrategy"}) &&
+                             (to_.is_cassandra() || to_.lacks(feature::kEnterprise));
     if (unified || incremental) {
         // Of what these strategies say only what every strategy knows means the same elsewhere.
-        std::erase_if(options->entries(), [](const OptionMap::Entry& e) { return !one_of(e.key, kAnyCompaction); });
+        std::erase_if(options->entries(), [](const OptionMap::Entry& e) { return !is_of_any_strategy(e.key); });
         options->set("class", "SizeTieredCompactionStrategy");
         why = fmt::format("{} does not support {}", to_string(to_), strategy);
     } else if (strategy == "DateTieredCompactionStrategy" && (to_.scylla || to_.cassandra_since(5, 0))) {
-        std::erase_if(options->entries(), [](const OptionMap::Entry& e) { return !one_of(e.key, kAnyCompaction); });
+        std::erase_if(options->entries(), [](const OptionMap::Entry& e) { return !is_of_any_strategy(e.key); });
         options->set("class", "TimeWindowCompactionStrategy");
         why = fmt::format("{} does not support {}; the replacement uses one-day windows", to_string(to_), strategy);
     }
@@ -144,9 +124,9 @@ std::optional<std::string> Translator::compaction(const Options& context) {
                       [&](const OptionMap::Entry& e) { return !takes_sub_option(now, e.key, to_); });
         if (options->entries().size() != before && why.empty())
             why = fmt::format("{} refuses sub-options that {} does not support", to_string(to_), now);
-    } else if (!one_of(now,
-                       {"SizeTieredCompactionStrategy", "LeveledCompactionStrategy", "TimeWindowCompactionStrategy",
-                        "IncrementalCompactionStrategy", "InMemoryCompactionStrategy", "NullCompactionStrategy"})) {
+    } else if (!is_among(now,
+                         {"SizeTieredCompactionStrategy", "LeveledCompactionStrategy", "TimeWindowCompactionStrategy",
+                          "IncrementalCompactionStrategy", "InMemoryCompactionStrategy", "NullCompactionStrategy"})) {
         return left_out(fmt::format("ScyllaDB does not support {}", now));
     } else {
         for (const auto& reason : fit_compaction(*options, now, default_ttl_of(statement_, context), to_))
@@ -181,8 +161,8 @@ std::optional<std::string> Translator::compression() {
     } else if (bare == "ZstdCompressor" && to_.is_cassandra() && !to_.cassandra_since(4, 0)) {
         compressor = "LZ4Compressor";
         why = "Zstd requires Cassandra 4.0";
-    } else if (to_.scylla && !one_of(bare, {"LZ4Compressor", "SnappyCompressor", "DeflateCompressor", "ZstdCompressor",
-                                            "LZ4WithDictsCompressor", "ZstdWithDictsCompressor"})) {
+    } else if (to_.scylla && !is_among(bare, {"LZ4Compressor", "SnappyCompressor", "DeflateCompressor",
+                                              "ZstdCompressor", "LZ4WithDictsCompressor", "ZstdWithDictsCompressor"})) {
         return left_out(fmt::format("ScyllaDB does not support {}", bare));
     }
     if (compressor != named->value) options->erase("compression_level");
@@ -204,7 +184,7 @@ std::optional<std::string> Translator::compression() {
         if (e.key == "compression_level") return to_.scylla && !level;
         if (e.key == "crc_check_chance") return to_.cassandra_since(5, 0);
         if (e.key == "min_compress_ratio") return !to_.cassandra_since(4, 0);
-        return to_.scylla && !one_of(e.key, {"sstable_compression", "chunk_length_in_kb", "chunk_length_kb"});
+        return to_.scylla && !is_among(e.key, {"sstable_compression", "chunk_length_in_kb", "chunk_length_kb"});
     });
     if (options->entries().size() != before && why.empty())
         why = fmt::format("{} refuses sub-options that it does not support", to_string(to_));
@@ -230,17 +210,17 @@ std::optional<std::string> Translator::caching() {
 std::optional<std::string> Translator::speculative_retry() {
     // Cassandra since 4.0 reads all of the older forms but knows NONE as NEVER.
     if (to_.cassandra_since(4, 0) || !property_.value.is(TermKind::string)) return as_is();
-    const auto policy = upper(value());
-    if (policy == "NEVER") return becomes("'NONE'", fmt::format("how {} spells it", to_string(to_)));
-    if (one_of(policy, {"NONE", "ALWAYS"})) return as_is();
+    const auto policy = lowercase_of(value());
+    if (policy == "never") return becomes("'NONE'", fmt::format("how {} spells it", to_string(to_)));
+    if (is_among(policy, {"none", "always"})) return as_is();
     const auto percentile = [](std::string_view text) -> std::string {
         std::size_t digits = 0;
         while (digits < text.size() && (std::isdigit(static_cast<unsigned char>(text[digits])) || text[digits] == '.'))
             ++digits;
         const auto unit = text.substr(digits);
-        return digits > 0 && one_of(unit, {"P", "PERCENTILE"}) ? std::string(text.substr(0, digits)) : std::string();
+        return digits > 0 && is_among(unit, {"p", "percentile"}) ? std::string(text.substr(0, digits)) : std::string();
     };
-    if (policy.starts_with("MIN(") || policy.starts_with("MAX(")) {
+    if (policy.starts_with("min(") || policy.starts_with("max(")) {
         auto inner = std::string_view(policy).substr(4);
         while (!inner.empty()) {
             const auto comma = inner.find_first_of(",)");
@@ -255,7 +235,7 @@ std::optional<std::string> Translator::speculative_retry() {
         }
         return left_out(fmt::format("{} does not support it", to_string(to_)));
     }
-    if (policy.ends_with("PERCENTILE") || policy.ends_with("MS")) return as_is();
+    if (policy.ends_with("percentile") || policy.ends_with("ms")) return as_is();
     if (const auto p = percentile(policy); !p.empty())
         return becomes(fmt::format("'{}PERCENTILE'", p), fmt::format("how {} spells it", to_string(to_)));
     return left_out(fmt::format("{} does not support it", to_string(to_)));
@@ -279,7 +259,7 @@ std::optional<std::string> Translator::replication(const Options& mapping, std::
     auto options = map();
     if (!options) return as_is();
     const std::string strategy(without_package(options->value_or("class", "")));
-    if (to_.is_cassandra() && one_of(strategy, {"EverywhereStrategy", "LocalStrategy"})) {
+    if (to_.is_cassandra() && is_among(strategy, {"EverywhereStrategy", "LocalStrategy"})) {
         refusal = fmt::format(
             "Cassandra does not support {} for user keyspaces. Create the keyspace manually with another strategy",
             strategy);
@@ -375,7 +355,7 @@ std::optional<std::string> translate_property(const Statement& statement, const 
                                               std::string& refusal) {
     Translator t(statement, property, to, changes);
     // Names are case-insensitive, and the parser has them in lower case unless quoted.
-    const auto name = lower(property.name);
+    const auto name = lowercase_of(property.name);
     for (const auto& known : kKnown) {
         if (known.name != name) continue;
         const bool taken =
@@ -400,9 +380,9 @@ std::optional<std::string> translate_property(const Statement& statement, const 
 
 bool is_known_option(std::string_view name) {
     return std::ranges::find(kKnown, name, &Known::name) != kKnown.end() ||
-           one_of(name, {"bloom_filter_fp_chance", "caching", "cdc", "comment", "compaction", "compression",
-                         "crc_check_chance", "default_time_to_live", "gc_grace_seconds", "max_index_interval",
-                         "memtable_flush_period_in_ms", "min_index_interval", "speculative_retry"});
+           is_among(name, {"bloom_filter_fp_chance", "caching", "cdc", "comment", "compaction", "compression",
+                           "crc_check_chance", "default_time_to_live", "gc_grace_seconds", "max_index_interval",
+                           "memtable_flush_period_in_ms", "min_index_interval", "speculative_retry"});
 }
 
 std::string_view cql_type_of_class(std::string_view class_name) {

@@ -1,4 +1,4 @@
-penumbra_module(cql/language USES base)
+penumbra_module(cql/language USES base cql/types)
 
 find_package(benchmark QUIET)
 if(benchmark_FOUND)

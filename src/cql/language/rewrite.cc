@@ -7,6 +7,7 @@
 #include "base/assert.h"
 #include "cql/language/json_strings.h"
 #include "cql/language/lexer.h"
+#include "cql/types/text.h"
 
 namespace penumbra::cql {
 
@@ -245,30 +246,16 @@ std::string identifier(std::string_view name) {
     const bool bare = !name.empty() && is_lower(name[0]) && std::all_of(name.begin(), name.end(), [](char c) {
         return is_lower(c) || (c >= '0' && c <= '9') || c == '_';
     }) && !std::binary_search(kReserved.begin(), kReserved.end(), name);
-    if (bare) return std::string(name);
-    std::string out = "\"";
-    for (const char c : name) {
-        if (c == '"') out += '"';
-        out += c;
-    }
-    return out + '"';
+    return bare ? std::string(name) : enquote(name, '"');
 }
 
 std::string string_literal(std::string_view value) {
-    std::string out = "'";
-    for (const char c : value) {
-        if (c == '\'') out += '\'';
-        out += c;
-    }
-    return out + '\'';
+    return enquote(value, '\'');
 }
 
 bool json_has_now(std::string_view json) {
     for (JsonStrings strings(json); strings.next();) {
-        const auto text = strings.text();
-        const bool same =
-            text.size() == 3 && (text[0] | 0x20) == 'n' && (text[1] | 0x20) == 'o' && (text[2] | 0x20) == 'w';
-        if (same) return true;
+        if (same_but_for_case(strings.text(), "now")) return true;
     }
     return false;
 }
@@ -321,7 +308,7 @@ std::string shape(std::string_view text, std::size_t limit) {
         } else if (token.kind == TokenKind::bad) {
             out += '#';  // may be a string without its end
         } else if (token.kind == TokenKind::word) {
-            for (const char c : token.range.in(text)) out += c >= 'A' && c <= 'Z' ? static_cast<char>(c | 0x20) : c;
+            for (const char c : token.range.in(text)) out += lowercase_of(c);
         } else {
             out.append(token.range.in(text));
         }

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <array>
-#include <cctype>
 #include <deque>
 #include <vector>
 
@@ -12,6 +11,7 @@
 #include "cql/language/lexer.h"
 #include "cql/language/parser.h"
 #include "cql/language/rewrite.h"
+#include "cql/types/text.h"
 
 namespace penumbra::cql {
 
@@ -90,12 +90,6 @@ WordRole role_of(const Statement& statement, const TokenWindow& at) {
         (at.is(-1, TokenKind::open_paren) && at.is(-2, {"mutation_fragments"}) && at.is(-3, {"from"}));
     if (is_table || at.is(3, TokenKind::open_paren)) return WordRole::keyspace;
     return statement.complete ? WordRole::field_or_type : WordRole::unclear;
-}
-
-std::string lowercase_of(std::string_view text) {
-    std::string lower(text);
-    for (auto& c : lower) c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
-    return lower;
 }
 
 std::string_view leading_name(std::string_view text) {

@@ -8,6 +8,7 @@
 
 #include "base/assert.h"
 #include "base/enum_names.h"
+#include "cql/types/text.h"
 
 namespace penumbra::cql {
 namespace {
@@ -17,10 +18,6 @@ const char* chars(const Byte* bytes) {
 }
 char* chars(Byte* bytes) {
     return reinterpret_cast<char*>(bytes);
-}
-
-bool same_but_for_case(std::string_view a, std::string_view lower) {
-    return std::ranges::equal(a, lower, [](char c, char l) { return (c >= 'A' && c <= 'Z' ? c + 32 : c) == l; });
 }
 
 /// LZ4's match table, 16 kB, kept because clearing it costs more than compressing a small frame.

@@ -1,12 +1,12 @@
 #include "cql/protocol/requests.h"
 
-#include <algorithm>
 #include <string>
 
 #include <fmt/format.h>
 
 #include "base/assert.h"
 #include "cql/protocol/cursor.h"
+#include "cql/types/text.h"
 
 namespace penumbra::cql {
 namespace {
@@ -126,11 +126,6 @@ void write_parameters(Writer& out, ProtocolVersion version, const Parameters& p)
     if (flags & query_flag::kNowInSeconds) out.i32(*p.now_in_seconds);
 }
 
-bool same_key(std::string_view a, std::string_view b) {
-    const auto upper = [](char c) { return c >= 'a' && c <= 'z' ? static_cast<char>(c - 'a' + 'A') : c; };
-    return std::ranges::equal(a, b, {}, upper, upper);
-}
-
 }  // namespace
 
 BoundValue ValuesView::value_at(std::uint32_t offset) const {
@@ -192,7 +187,7 @@ BatchChild BatchChildren::take(std::uint32_t& offset) const {
 
 std::optional<std::string_view> StartupView::option(std::string_view key) const {
     for (const auto [name, value] : options) {
-        if (same_key(name, key)) return value;
+        if (same_but_for_case(name, key)) return value;
     }
     return std::nullopt;
 }

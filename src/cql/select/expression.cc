@@ -1,12 +1,12 @@
 #include "cql/select/expression.h"
 
 #include <algorithm>
-#include <array>
 
 #include <fmt/format.h>
 
 #include "cql/types/elements.h"
 #include "cql/types/scalars.h"
+#include "cql/types/text.h"
 #include "cql/types/value.h"
 
 namespace penumbra::cql {
@@ -71,19 +71,10 @@ Bytes encode_integer(const DataType& type, std::int64_t value) {
     }
 }
 
-std::string lower(std::string_view text) {
-    std::string out(text);
-    for (auto& c : out) {
-        if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
-    }
-    return out;
-}
-
 }  // namespace
 
 bool is_aggregate(const Term& term) {
-    static constexpr std::array kNames{"count", "countrows", "min", "max", "sum", "avg"};
-    return is_own(term) && std::ranges::find(kNames, lower(term.text)) != kNames.end();
+    return is_own(term) && is_among(lowercase_of(term.text), {"count", "countrows", "min", "max", "sum", "avg"});
 }
 
 bool is_count_of_rows(const Term& term) {
@@ -92,12 +83,12 @@ bool is_count_of_rows(const Term& term) {
 }
 
 bool is_about_cell(const Term& term) {
-    const auto name = lower(term.text);
+    const auto name = lowercase_of(term.text);
     return is_own(term) && (name == "writetime" || name == "ttl" || name == "maxwritetime");
 }
 
 bool is_token(const Term& term) {
-    return is_own(term) && lower(term.text) == "token";
+    return is_own(term) && lowercase_of(term.text) == "token";
 }
 
 std::vector<std::string_view> columns_of(const Term& term) {
@@ -146,7 +137,7 @@ Result<TypedCell> aggregate(std::string_view name, const TypePtr& type, const st
     for (const auto& value : values) {
         if (value) present.push_back(&*value);
     }
-    const auto function = lower(name);
+    const auto function = lowercase_of(name);
     if (function == "count" || function == "countrows")
         return TypedCell{scalar(TypeKind::bigint), encode_bigint(static_cast<std::int64_t>(present.size()))};
     if (function == "min" || function == "max") {
@@ -286,7 +277,7 @@ Result<TypedCell> cast_to(const DataType& type, const TypedCell& value) {
 }
 
 Result<TypedCell> call_function(std::string_view name, const std::vector<TypedCell>& arguments) {
-    const auto function = lower(name);
+    const auto function = lowercase_of(name);
     if (arguments.size() == 1) {
         const auto& argument = arguments[0];
         if (function == "tojson" || function == "to_json")

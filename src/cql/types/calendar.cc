@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "cql/types/text.h"
 #include "cql/types/value.h"
 
 namespace penumbra::cql {
@@ -80,11 +81,6 @@ auto refuse(std::string_view what, std::string_view text) {
     return fail(Errc::invalid_argument, fmt::format("'{}' is not a valid {}", text.substr(0, 100), what));
 }
 
-bool is_integer(std::string_view text) {
-    if (text.starts_with('-')) text.remove_prefix(1);
-    return !text.empty() && text.find_first_not_of("0123456789") == std::string_view::npos;
-}
-
 /// A fraction of `most` digits at most, scaled to nanoseconds.
 bool fraction(Scanner& in, std::int64_t& nanos) {
     if (!in.number(1, 9, nanos)) return false;
@@ -131,7 +127,7 @@ std::string timestamp_text(std::int64_t millis) {
 
 Result<std::int64_t> parse_timestamp(std::string_view text) {
     const auto refused = [&] { return refuse("timestamp", text); };
-    if (is_integer(text)) {
+    if (is_integer_text(text)) {
         std::int64_t millis = 0;
         if (std::from_chars(text.data(), text.data() + text.size(), millis).ec != std::errc()) return refused();
         return millis;
@@ -231,7 +227,7 @@ std::string date_text(std::uint32_t value) {
 
 Result<std::uint32_t> parse_date(std::string_view text) {
     std::int64_t days = 0;
-    if (is_integer(text)) {
+    if (is_integer_text(text)) {
         if (std::from_chars(text.data(), text.data() + text.size(), days).ec != std::errc())
             return refuse("date", text);
     } else {
@@ -267,7 +263,7 @@ std::string time_text(std::int64_t nanos) {
 
 Result<std::int64_t> parse_time(std::string_view text) {
     std::int64_t nanos = 0;
-    if (is_integer(text)) {
+    if (is_integer_text(text)) {
         if (std::from_chars(text.data(), text.data() + text.size(), nanos).ec != std::errc() || !has_time_text(nanos)) {
             return refuse("time", text);
         }
@@ -335,11 +331,7 @@ bool parse_standard_duration(Scanner in, DurationSum& sum) {
         const DurationUnit* unit = nullptr;
         for (const auto& candidate : kDurationUnits) {
             // Letters in any case, as everywhere in CQL.
-            const auto text = in.rest().substr(0, candidate.name.size());
-            const bool same = text.size() == candidate.name.size() &&
-                              std::equal(text.begin(), text.end(), candidate.name.begin(), [](char a, char b) {
-                                  return a == b || (a >= 'A' && a <= 'Z' && a - 'A' + 'a' == b);
-                              });
+            const bool same = same_but_for_case(in.rest().substr(0, candidate.name.size()), candidate.name);
             if (same && (unit == nullptr || candidate.name.size() > unit->name.size())) unit = &candidate;
         }
         if (unit == nullptr || unit->order <= last || !sum.add(unit->part, value, unit->factor)) return false;

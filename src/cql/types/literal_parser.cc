@@ -11,27 +11,15 @@
 #include "cql/types/calendar.h"
 #include "cql/types/elements.h"
 #include "cql/types/scalars.h"
+#include "cql/types/text.h"
 #include "cql/types/value.h"
 
 namespace penumbra::cql {
 namespace {
 
-std::string lower(std::string_view text) {
-    std::string out(text);
-    for (char& c : out) {
-        if (c >= 'A' && c <= 'Z') c = static_cast<char>(c - 'A' + 'a');
-    }
-    return out;
-}
-
 auto not_a(const DataType& type, std::string_view text) {
     return fail(Errc::invalid_argument,
                 fmt::format("'{}' is not a valid {}", text.substr(0, 100), to_string(type.kind)));
-}
-
-bool is_integer(std::string_view text) {
-    if (text.starts_with('-')) text.remove_prefix(1);
-    return !text.empty() && text.find_first_not_of("0123456789") == std::string_view::npos;
 }
 
 /// -?digits[.digits][e[+-]digits], also `1.`, as the lexers of both servers have it.
@@ -69,7 +57,7 @@ std::optional<FloatParts> split_float(std::string_view text) {
 template <class T>
 Result<Bytes> integer(const DataType& type, std::string_view text) {
     T value = 0;
-    if (!is_integer(text)) return not_a(type, text);
+    if (!is_integer_text(text)) return not_a(type, text);
     if (std::from_chars(text.data(), text.data() + text.size(), value).ec != std::errc()) return not_a(type, text);
     Bytes bytes(sizeof(T));
     store_be(bytes.data(), value);
@@ -78,7 +66,7 @@ Result<Bytes> integer(const DataType& type, std::string_view text) {
 
 template <class T>
 Result<T> floating(const DataType& type, std::string_view text) {
-    const auto word = lower(text);
+    const auto word = lowercase_of(text);
     if (word == "nan" || word == "-nan") return std::numeric_limits<T>::quiet_NaN();
     if (word == "infinity") return std::numeric_limits<T>::infinity();
     if (word == "-infinity") return -std::numeric_limits<T>::infinity();
@@ -133,7 +121,7 @@ Result<Bytes> from_string(const DataType& type, std::string_view text, NoZone no
             return encode_text(text);
         }
         case TypeKind::timestamp: {
-            if (lower(text) == "now") return fail(Errc::unsupported, "the timestamp 'now' is not a constant");
+            if (lowercase_of(text) == "now") return fail(Errc::unsupported, "the timestamp 'now' is not a constant");
             TRY(const auto millis, parse_timestamp(text));
             if (no_zone == NoZone::is_unknown && lacks_zone(text))
                 return fail(Errc::unsupported, "a time without a zone depends on the server's time zone");
@@ -171,7 +159,7 @@ Result<Bytes> from_word(const DataType& type, std::string_view text) {
         case TypeKind::bigint:
         case TypeKind::counter: return integer<std::int64_t>(type, text);
         case TypeKind::varint: {
-            if (!is_integer(text)) return not_a(type, text);
+            if (!is_integer_text(text)) return not_a(type, text);
             TRY(const auto number, BigInteger::parse(text));
             return number.to_bytes();
         }
@@ -185,7 +173,7 @@ Result<Bytes> from_word(const DataType& type, std::string_view text) {
             return encode_double(number);
         }
         case TypeKind::boolean: {
-            const auto word = lower(text);
+            const auto word = lowercase_of(text);
             if (word != "true" && word != "false") return not_a(type, text);
             return encode_boolean(word == "true");
         }
@@ -200,7 +188,7 @@ Result<Bytes> from_word(const DataType& type, std::string_view text) {
         case TypeKind::timestamp:
         case TypeKind::date:
         case TypeKind::time: {
-            if (!is_integer(text)) return not_a(type, text);
+            if (!is_integer_text(text)) return not_a(type, text);
             return from_string(type, text, NoZone::is_utc);
         }
         case TypeKind::duration: {
@@ -243,7 +231,7 @@ class LiteralParser {
         }
         const auto word = take_word();
         if (word.empty()) return trouble("expected a value");
-        if (lower(word) == "null") return Cell();
+        if (lowercase_of(word) == "null") return Cell();
         skip_space();
         if (at_ < text_.size() && text_[at_] == '(') {
             TRY(auto bytes, function(type, word));
@@ -319,7 +307,7 @@ class LiteralParser {
 
     /// blobAsInt(0x…) and its newer name blob_as_int; no other function has a value of its own.
     Result<Bytes> function(const DataType& type, std::string_view name) {
-        auto called = lower(name);
+        auto called = lowercase_of(name);
         std::erase(called, '_');
         const auto own = "blobas" + std::string(to_string(type.kind));
         if (called != own && !(type.kind == TypeKind::text && called == "blobasvarchar")) {
@@ -333,38 +321,24 @@ class LiteralParser {
     }
 
     Result<std::string> string() {
-        std::string out;
         if (text_[at_] == '$') {
             const auto end = text_.find("$$", at_ + 2);
             if (end == std::string_view::npos) return trouble("a string is not closed");
-            out = text_.substr(at_ + 2, end - at_ - 2);
+            std::string out(text_.substr(at_ + 2, end - at_ - 2));
             at_ = end + 2;
             return out;
         }
-        for (++at_; at_ < text_.size(); ++at_) {
-            if (text_[at_] == '\'') {
-                ++at_;
-                if (at_ == text_.size() || text_[at_] != '\'') return out;
-            }
-            out += text_[at_];
-        }
+        if (auto text = take_quoted(text_, at_)) return *std::move(text);
         return trouble("a string is not closed");
     }
 
     Result<std::string> identifier() {
         skip_space();
         if (at_ < text_.size() && text_[at_] == '"') {
-            std::string out;
-            for (++at_; at_ < text_.size(); ++at_) {
-                if (text_[at_] == '"') {
-                    ++at_;
-                    if (at_ == text_.size() || text_[at_] != '"') return out;
-                }
-                out += text_[at_];
-            }
+            if (auto text = take_quoted(text_, at_)) return *std::move(text);
             return trouble("a name is not closed");
         }
-        auto name = lower(take_word());
+        auto name = lowercase_of(take_word());
         if (name.empty()) return trouble("expected a name");
         return name;
     }

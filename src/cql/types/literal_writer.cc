@@ -7,6 +7,7 @@
 #include "cql/types/calendar.h"
 #include "cql/types/elements.h"
 #include "cql/types/scalars.h"
+#include "cql/types/text.h"
 #include "cql/types/value.h"
 
 namespace penumbra::cql {
@@ -15,10 +16,7 @@ namespace {
 enum class Style : std::uint8_t { literal, plain };
 
 std::string quoted(std::string_view text, Style style) {
-    if (style == Style::plain) return std::string(text);
-    std::string out = "'";
-    for (const char c : text) out.append(c == '\'' ? 2 : 1, c);
-    return out + "'";
+    return style == Style::plain ? std::string(text) : enquote(text, '\'');
 }
 
 std::string hex(BytesView value) {

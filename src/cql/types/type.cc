@@ -8,6 +8,7 @@
 
 #include "base/assert.h"
 #include "base/bytes.h"
+#include "cql/types/text.h"
 
 namespace penumbra::cql {
 namespace {
@@ -351,12 +352,6 @@ std::string to_marshal_class(const DataType& type) {
 
 namespace {
 
-std::string quoted(std::string_view name) {
-    std::string out = "\"";
-    for (const char c : name) out.append(c == '"' ? 2 : 1, c);
-    return out + "\"";
-}
-
 /// Without its quotes a user type of such a name would be taken for the native one.
 bool is_native_name(std::string_view name) {
     return scalar_kind(name).has_value() || name == "empty";
@@ -373,13 +368,12 @@ std::string to_cql(const DataType& type) {
     }
     std::string out;
     switch (type.kind) {
-        case TypeKind::custom: {
-            out = "'";
-            for (const char c : type.class_name) out.append(c == '\'' ? 2 : 1, c);
-            return out + "'";
-        }
+        case TypeKind::custom:
+            return enquote(type.class_name, '\'');
         case TypeKind::vector: return "vector<" + inner + ", " + std::to_string(type.dimension) + ">";
-        case TypeKind::udt: out = is_native_name(type.name) ? cql::quoted(type.name) : quote_identifier(type.name); break;
+        case TypeKind::udt:
+            out = is_native_name(type.name) ? enquote(type.name, '"') : quote_identifier(type.name);
+            break;
         default: out = std::string(to_string(type.kind)) + "<" + inner + ">"; break;
     }
     return type.frozen ? "frozen<" + out + ">" : out;
@@ -463,7 +457,7 @@ std::string quote_identifier(std::string_view name) {
         !std::ranges::binary_search(kReserved, name)) {
         return std::string(name);
     }
-    return quoted(name);
+    return enquote(name, '"');
 }
 
 }  // namespace penumbra::cql

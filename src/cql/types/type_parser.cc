@@ -2,6 +2,7 @@
 #include <string>
 #include <utility>
 
+#include "cql/types/text.h"
 #include "cql/types/type.h"
 
 namespace penumbra::cql {
@@ -30,7 +31,7 @@ class TypeParser {
         if (depth > kMaxTypeDepth) return trouble("types are nested too deeply");
         skip_space();
         if (at_ < text_.size() && text_[at_] == '\'') {
-            TRY(auto class_name, string_in('\''));
+            TRY(auto class_name, quoted_text());
             return parse_marshal_class(class_name);
         }
         TRY(auto first, name());
@@ -85,30 +86,20 @@ class TypeParser {
     Result<Name> name() {
         skip_space();
         if (at_ < text_.size() && text_[at_] == '"') {
-            TRY(auto text, string_in('"'));
+            TRY(auto text, quoted_text());
             return Name{std::move(text), true};
         }
         Name name;
         const auto part = [](char c) {
             return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '_';
         };
-        for (; at_ < text_.size() && part(text_[at_]); ++at_) {
-            const char c = text_[at_];
-            name.text += c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
-        }
+        for (; at_ < text_.size() && part(text_[at_]); ++at_) name.text += lowercase_of(text_[at_]);
         if (name.text.empty()) return trouble("expected a name");
         return name;
     }
 
-    Result<std::string> string_in(char quote) {
-        std::string text;
-        for (++at_; at_ < text_.size(); ++at_) {
-            if (text_[at_] == quote) {
-                ++at_;
-                if (at_ == text_.size() || text_[at_] != quote) return text;
-            }
-            text += text_[at_];
-        }
+    Result<std::string> quoted_text() {
+        if (auto text = take_quoted(text_, at_)) return *std::move(text);
         return trouble("a quote is not closed");
     }
 
