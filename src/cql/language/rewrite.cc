@@ -1,99 +1,17 @@
 #include "cql/language/rewrite.h"
 
 #include <algorithm>
-#include <array>
 #include <utility>
 
 #include "base/assert.h"
 #include "cql/language/json_strings.h"
 #include "cql/language/lexer.h"
 #include "cql/types/text.h"
+#include "cql/types/type.h"
 
 namespace penumbra::cql {
 
 namespace {
-
-// Reserved in Cassandra (ReservedKeywords.java) or ScyllaDB (Cql.g), any version, and the words that are literals.
-constexpr auto kReserved = [] {
-    std::array words = std::to_array<std::string_view>({
-        "add",
-        "allow",
-        "alter",
-        "and",
-        "any",
-        "apply",
-        "asc",
-        "authorize",
-        "batch",
-        "begin",
-        "by",
-        "cast",
-        "columnfamily",
-        "create",
-        "default",
-        "delete",
-        "desc",
-        "describe",
-        "drop",
-        "entries",
-        "execute",
-        "false",
-        "from",
-        "full",
-        "grant",
-        "if",
-        "in",
-        "index",
-        "infinity",
-        "inet",
-        "insert",
-        "into",
-        "is",
-        "keyspace",
-        "limit",
-        "materialized",
-        "mbean",
-        "mbeans",
-        "modify",
-        "nan",
-        "norecursive",
-        "not",
-        "null",
-        "of",
-        "on",
-        "one",
-        "or",
-        "order",
-        "password",
-        "primary",
-        "quorum",
-        "rename",
-        "replace",
-        "revoke",
-        "schema",
-        "scylla_clustering_bound",
-        "scylla_counter_shard_list",
-        "scylla_timeuuid_list_index",
-        "select",
-        "set",
-        "table",
-        "to",
-        "token",
-        "true",
-        "truncate",
-        "unlogged",
-        "unset",
-        "update",
-        "use",
-        "using",
-        "vector",
-        "view",
-        "where",
-        "with",
-    });
-    std::sort(words.begin(), words.end());
-    return words;
-}();
 
 bool is_lower(char c) {
     return c >= 'a' && c <= 'z';
@@ -243,9 +161,8 @@ std::string with_positional_markers(std::string_view text) {
 }
 
 std::string identifier(std::string_view name) {
-    const bool bare = !name.empty() && is_lower(name[0]) && std::all_of(name.begin(), name.end(), [](char c) {
-        return is_lower(c) || (c >= '0' && c <= '9') || c == '_';
-    }) && !std::binary_search(kReserved.begin(), kReserved.end(), name);
+    // These are literals, or reserved in some version of Cassandra (ReservedKeywords.java) or ScyllaDB (Cql.g).
+    const bool bare = is_bare_name(name) && !is_among(name, {"false", "true", "inet", "one", "password", "quorum"});
     return bare ? std::string(name) : enquote(name, '"');
 }
 

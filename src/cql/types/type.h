@@ -124,6 +124,8 @@ std::string to_marshal_class(const DataType& type);
 /// CQL text that parse_type takes back: what system_schema holds. UDTs without their keyspace.
 std::string to_cql(const DataType& type);
 
+/// Whether `name` is a plain lower-case identifier and none of the commonly reserved words.
+bool is_bare_name(std::string_view name);
 /// `name` as it has to stand in CQL: quoted unless it is a plain lower-case identifier that no server reserves.
 std::string quote_identifier(std::string_view name);
 
