@@ -386,39 +386,11 @@ bool is_known_option(std::string_view name) {
 }
 
 std::string_view cql_type_of_class(std::string_view class_name) {
-    struct Pair {
-        std::string_view class_name, type;
-    };
-    static constexpr auto kTypes = std::to_array<Pair>({
-        {"AsciiType", "ascii"},
-        {"LongType", "bigint"},
-        {"BytesType", "blob"},
-        {"BooleanType", "boolean"},
-        {"CounterColumnType", "counter"},
-        {"SimpleDateType", "date"},
-        {"DecimalType", "decimal"},
-        {"DoubleType", "double"},
-        {"DurationType", "duration"},
-        {"FloatType", "float"},
-        {"InetAddressType", "inet"},
-        {"Int32Type", "int"},
-        {"ShortType", "smallint"},
-        {"UTF8Type", "text"},
-        {"TimeType", "time"},
-        {"TimestampType", "timestamp"},
-        {"DateType", "timestamp"},
-        {"TimeUUIDType", "timeuuid"},
-        {"ByteType", "tinyint"},
-        {"UUIDType", "uuid"},
-        {"LexicalUUIDType", "uuid"},
-        {"IntegerType", "varint"},
-    });
     constexpr std::string_view package = "org.apache.cassandra.db.marshal.";
     if (class_name.starts_with(package)) class_name.remove_prefix(package.size());
-    for (const auto& pair : kTypes) {
-        if (pair.class_name == class_name) return pair.type;
-    }
-    return {};
+    if (class_name == "LexicalUUIDType") return "uuid";
+    const auto kind = scalar_kind_of_class(class_name);
+    return kind ? to_string(*kind) : std::string_view();
 }
 
 }  // namespace penumbra::cql::ddl

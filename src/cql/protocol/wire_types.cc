@@ -26,27 +26,6 @@ Result<TypePtr> read_type_at(Reader& in, int depth) {
             type.class_name = class_name;
             return std::make_shared<const DataType>(std::move(type));
         }
-        case TypeKind::ascii:
-        case TypeKind::bigint:
-        case TypeKind::blob:
-        case TypeKind::boolean:
-        case TypeKind::counter:
-        case TypeKind::decimal:
-        case TypeKind::double_:
-        case TypeKind::float_:
-        case TypeKind::int_:
-        case TypeKind::timestamp:
-        case TypeKind::uuid:
-        case TypeKind::text:
-        case TypeKind::varint:
-        case TypeKind::timeuuid:
-        case TypeKind::inet:
-        case TypeKind::date:
-        case TypeKind::time:
-        case TypeKind::smallint:
-        case TypeKind::tinyint:
-        case TypeKind::duration:
-            return scalar(kind);
         case TypeKind::list:
         case TypeKind::set: {
             TRY(auto element, read_type_at(in, depth + 1));
@@ -78,8 +57,8 @@ Result<TypePtr> read_type_at(Reader& in, int depth) {
             }
             return tuple_of(std::move(elements));
         }
-        case TypeKind::vector:
-            break;
+        default:
+            if (is_scalar(kind)) return scalar(kind);
     }
     return fail(Errc::malformed, fmt::format("unknown type code {:#06x}", code));
 }

@@ -82,10 +82,7 @@ class MarshalParser {
         if (name.empty()) return trouble("expected a class name");
         if (name.starts_with(kMarshalPackage)) name.remove_prefix(kMarshalPackage.size());
         if (name.find('.') == std::string_view::npos) {
-            for (const auto& s : kScalars) {
-                if (s.marshal == name) return scalar(s.kind);
-            }
-            if (name == "DateType") return scalar(TypeKind::timestamp);  // what timestamps were before Cassandra 1.2
+            if (const auto kind = scalar_kind_of_class(name)) return scalar(*kind);
             if (name == "ListType" || name == "SetType") {
                 TRY(auto inner, arguments(1, depth));
                 return name == "ListType" ? list_of(inner[0]) : set_of(inner[0]);
@@ -237,6 +234,17 @@ std::optional<TypeKind> scalar_kind(std::string_view name) {
     return found->kind;
 }
 
+std::optional<TypeKind> scalar_kind_of_class(std::string_view name) {
+    if (name == "DateType") return TypeKind::timestamp;  // what timestamps were before Cassandra 1.2
+    const auto* found = std::ranges::find(kScalars, name, &ScalarName::marshal);
+    if (found == kScalars.end()) return std::nullopt;
+    return found->kind;
+}
+
+bool is_scalar(TypeKind kind) {
+    return scalar_name(kind) != nullptr;
+}
+
 const TypePtr& scalar(TypeKind kind) {
     static const auto all = [] {
         std::array<TypePtr, 0x16> types;
@@ -247,7 +255,7 @@ const TypePtr& scalar(TypeKind kind) {
         }
         return types;
     }();
-    ASSERT(scalar_name(kind) != nullptr);
+    ASSERT(is_scalar(kind));
     return all[static_cast<std::size_t>(kind)];
 }
 

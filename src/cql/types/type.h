@@ -84,6 +84,10 @@ struct DataType {
 
 /// The kind whose CQL name this is, in lower case; only of types without elements.
 std::optional<TypeKind> scalar_kind(std::string_view name);
+/// The same by the name of its Java class, without the package.
+std::optional<TypeKind> scalar_kind_of_class(std::string_view name);
+/// Whether scalar() has this kind.
+bool is_scalar(TypeKind kind);
 /// The one object of a type without elements.
 const TypePtr& scalar(TypeKind kind);
 TypePtr list_of(TypePtr element, Frozen frozen = Frozen::no);
