@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <charconv>
+#include <chrono>
 
 #include <fmt/format.h>
 
@@ -88,9 +89,8 @@ bool fraction(Scanner& in, std::int64_t& nanos) {
     return true;
 }
 
-}  // namespace
-
-// Howard Hinnant's days_from_civil: eras of 400 years that start in March.
+/// Days since 1970-01-01 in the proleptic Gregorian calendar, also beyond the 32767 years of std::chrono.
+/// Howard Hinnant's days_from_civil: eras of 400 years that start in March.
 std::int64_t days_from_civil(std::int64_t year, unsigned month, unsigned day) {
     year -= month <= 2 ? 1 : 0;
     const std::int64_t era = floor_div(year, 400);
@@ -100,18 +100,23 @@ std::int64_t days_from_civil(std::int64_t year, unsigned month, unsigned day) {
     return era * 146'097 + year_of_era * 365 + year_of_era / 4 - year_of_era / 100 + day_of_year - 719'468;
 }
 
-Civil civil_from_days(std::int64_t days) {
-    days += 719'468;
-    const std::int64_t era = floor_div(days, 146'097);
-    const std::int64_t day_of_era = days - era * 146'097;
-    const std::int64_t year_of_era =
-        (day_of_era - day_of_era / 1460 + day_of_era / 36'524 - day_of_era / 146'096) / 365;
-    const std::int64_t day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
-    const std::int64_t month = (5 * day_of_year + 2) / 153;
-    const auto day = static_cast<unsigned>(day_of_year - (153 * month + 2) / 5 + 1);
-    const auto calendar_month = static_cast<unsigned>(month < 10 ? month + 3 : month - 9);
-    return {year_of_era + era * 400 + (calendar_month <= 2 ? 1 : 0), calendar_month, day};
+/// "2020-02-03" for days since 1970-01-01.
+std::string day_text(std::int64_t days) {
+    const std::chrono::year_month_day date{std::chrono::sys_days(std::chrono::days(days))};
+    return fmt::format("{:04}-{:02}-{:02}", static_cast<int>(date.year()), static_cast<unsigned>(date.month()),
+                       static_cast<unsigned>(date.day()));
 }
+
+/// The year has four digits, or more behind a sign. The day may be past the end of its month.
+bool take_date(Scanner& in, std::int64_t& year, std::int64_t& month, std::int64_t& day) {
+    const bool minus = in.take('-');
+    const bool plus = !minus && in.take('+');
+    if (!in.number(plus ? 5 : 4, minus || plus ? 9 : 4, year)) return false;
+    if (minus) year = -year;
+    return in.take('-') && in.number(1, 2, month) && in.take('-') && in.number(1, 2, day);
+}
+
+}  // namespace
 
 bool has_timestamp_text(std::int64_t millis) {
     return millis >= days_from_civil(1, 1, 1) * kMillisPerDay && millis < days_from_civil(10'000, 1, 1) * kMillisPerDay;
@@ -120,9 +125,8 @@ bool has_timestamp_text(std::int64_t millis) {
 std::string timestamp_text(std::int64_t millis) {
     const std::int64_t days = floor_div(millis, kMillisPerDay);
     const std::int64_t rest = millis - days * kMillisPerDay;
-    const auto civil = civil_from_days(days);
-    return fmt::format("{:04}-{:02}-{:02}T{:02}:{:02}:{:02}.{:03}Z", civil.year, civil.month, civil.day,
-                       rest / 3'600'000, rest / 60'000 % 60, rest / 1000 % 60, rest % 1000);
+    return fmt::format("{}T{:02}:{:02}:{:02}.{:03}Z", day_text(days), rest / 3'600'000, rest / 60'000 % 60,
+                       rest / 1000 % 60, rest % 1000);
 }
 
 Result<std::int64_t> parse_timestamp(std::string_view text) {
@@ -136,13 +140,7 @@ Result<std::int64_t> parse_timestamp(std::string_view text) {
     std::int64_t year = 0;
     std::int64_t month = 0;
     std::int64_t day = 0;
-    // Four digits, or more behind a sign.
-    const bool minus = in.take('-');
-    const bool plus = !minus && in.take('+');
-    if (!in.number(plus ? 5 : 4, minus || plus ? 9 : 4, year) || !in.take('-') || !in.number(1, 2, month) ||
-        !in.take('-') || !in.number(1, 2, day)) {
-        return refused();
-    }
+    if (!take_date(in, year, month, day)) return refused();
     std::int64_t hour = 0;
     std::int64_t minute = 0;
     std::int64_t second = 0;
@@ -186,7 +184,6 @@ Result<std::int64_t> parse_timestamp(std::string_view text) {
     if (!in.done() || month < 1 || month > 12 || day < 1 || day > 31 || hour > 24 || minute > 59 || second > 59)
         return refused();
     if (hour == 24 && (minute != 0 || second != 0 || nanos != 0)) return refused();
-    if (minus) year = -year;
     // Cassandra's formatter resolves 2019-02-29 to the last day of that month; only for timestamps, not for dates.
     day = std::min<std::int64_t>(day, days_in_month(year, static_cast<unsigned>(month)));
     const std::int64_t seconds =
@@ -221,8 +218,7 @@ bool has_date_text(std::uint32_t value) {
 }
 
 std::string date_text(std::uint32_t value) {
-    const auto civil = civil_from_days(static_cast<std::int64_t>(value) - (std::int64_t{1} << 31));
-    return fmt::format("{:04}-{:02}-{:02}", civil.year, civil.month, civil.day);
+    return day_text(static_cast<std::int64_t>(value) - (std::int64_t{1} << 31));
 }
 
 Result<std::uint32_t> parse_date(std::string_view text) {
@@ -232,16 +228,10 @@ Result<std::uint32_t> parse_date(std::string_view text) {
             return refuse("date", text);
     } else {
         Scanner in(text);
-        const bool minus = in.take('-');
-        const bool plus = !minus && in.take('+');
         std::int64_t year = 0;
         std::int64_t month = 0;
         std::int64_t day = 0;
-        if (!in.number(plus ? 5 : 4, minus || plus ? 9 : 4, year) || !in.take('-') || !in.number(1, 2, month) ||
-            !in.take('-') || !in.number(1, 2, day) || !in.done()) {
-            return refuse("date", text);
-        }
-        if (minus) year = -year;
+        if (!take_date(in, year, month, day) || !in.done()) return refuse("date", text);
         if (month < 1 || month > 12 || day < 1 || day > days_in_month(year, static_cast<unsigned>(month)))
             return refuse("date", text);
         days =

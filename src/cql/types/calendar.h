@@ -10,15 +10,6 @@
 /// Texts of dates, times and durations as the servers write and read them. Internal to types.
 namespace penumbra::cql {
 
-/// Days since 1970-01-01 in the proleptic Gregorian calendar.
-std::int64_t days_from_civil(std::int64_t year, unsigned month, unsigned day);
-struct Civil {
-    std::int64_t year;
-    unsigned month;
-    unsigned day;
-};
-Civil civil_from_days(std::int64_t days);
-
 /// "2020-02-03T04:05:06.789Z"; only for years 1 to 9999, see has_timestamp_text().
 std::string timestamp_text(std::int64_t millis);
 bool has_timestamp_text(std::int64_t millis);

@@ -1,5 +1,7 @@
 #include "cql/types/token.h"
 
+#include <bit>
+
 #include <fmt/format.h>
 
 namespace penumbra::cql {
@@ -7,10 +9,6 @@ namespace {
 
 std::uint64_t load_le(const Byte* at) {
     return std::byteswap(load_be<std::uint64_t>(at));
-}
-
-std::uint64_t rotl(std::uint64_t x, int by) {
-    return x << by | x >> (64 - by);
 }
 
 /// The XOR of eight bytes, each sign-extended and then shifted to its place: the bytes as they are, and above each
@@ -61,17 +59,17 @@ Token murmur3_token(BytesView key) {
         std::uint64_t k1 = load_le(key.data() + i * 16);
         std::uint64_t k2 = load_le(key.data() + i * 16 + 8);
         k1 *= c1;
-        k1 = rotl(k1, 31);
+        k1 = std::rotl(k1, 31);
         k1 *= c2;
         h1 ^= k1;
-        h1 = rotl(h1, 27);
+        h1 = std::rotl(h1, 27);
         h1 += h2;
         h1 = h1 * 5 + 0x52dce729;
         k2 *= c2;
-        k2 = rotl(k2, 33);
+        k2 = std::rotl(k2, 33);
         k2 *= c1;
         h2 ^= k2;
-        h2 = rotl(h2, 31);
+        h2 = std::rotl(h2, 31);
         h2 += h1;
         h2 = h2 * 5 + 0x38495ab5;
     }
@@ -80,14 +78,14 @@ Token murmur3_token(BytesView key) {
     if (left > 8) {
         std::uint64_t k2 = extended(load_le(tail + 8, left - 8, key));
         k2 *= c2;
-        k2 = rotl(k2, 33);
+        k2 = std::rotl(k2, 33);
         k2 *= c1;
         h2 ^= k2;
     }
     if (left > 0) {
         std::uint64_t k1 = extended(load_le(tail, left < 8 ? left : 8, key));
         k1 *= c1;
-        k1 = rotl(k1, 31);
+        k1 = std::rotl(k1, 31);
         k1 *= c2;
         h1 ^= k1;
     }
