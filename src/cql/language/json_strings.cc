@@ -58,34 +58,13 @@ void JsonStrings::resolve() {
             continue;
         }
         c = json_[at_++];
-        unsigned code = 0;
-        switch (c) {
-            case 'b':
-                code = '\b';
-                break;
-            case 'f':
-                code = '\f';
-                break;
-            case 'n':
-                code = '\n';
-                break;
-            case 'r':
-                code = '\r';
-                break;
-            case 't':
-                code = '\t';
-                break;
-            case 'u':
-                for (int digits = 0; digits < 4 && at_ < json_.size() && hex(json_[at_]) >= 0; ++digits)
-                    code = code * 16 + static_cast<unsigned>(hex(json_[at_++]));
-                break;
-            case '"':
-            case '\\':
-            case '/':
-                code = static_cast<unsigned char>(c);
-                break;
-            default:
-                break;  // no JSON: a character that nobody looks for
+        constexpr std::string_view kLetters = "\"\\/bfnrt", kEscaped = "\"\\/\b\f\n\r\t";
+        unsigned code = 0;  // an escape that is no JSON stays this: a character that nobody looks for
+        if (c == 'u') {
+            for (int digits = 0; digits < 4 && at_ < json_.size() && hex(json_[at_]) >= 0; ++digits)
+                code = code * 16 + static_cast<unsigned>(hex(json_[at_++]));
+        } else if (const auto letter = kLetters.find(c); letter != std::string_view::npos) {
+            code = static_cast<unsigned char>(kEscaped[letter]);
         }
         put(code);
     }
