@@ -40,6 +40,16 @@ void write_failures(Writer& out, const Failures& failures, ProtocolVersion versi
     }
 }
 
+/// Reads the level and the two counts of replicas that begin the details of a timeout or failure.
+template <class Detail>
+Result<Detail> read_replicas(Reader& in) {
+    Detail d{};
+    TRY(d.consistency, read_consistency(in));
+    TRY(d.received, in.i32());
+    TRY(d.block_for, in.i32());
+    return d;
+}
+
 /// native_protocol_v5.spec 9 and CQL-FACTS 1.7.
 Result<ErrorDetail> read_detail(Reader& in, ErrorCode code, ProtocolVersion version) {
     switch (code) {
@@ -51,10 +61,7 @@ Result<ErrorDetail> read_detail(Reader& in, ErrorCode code, ProtocolVersion vers
             return d;
         }
         case ErrorCode::write_timeout: {
-            WriteTimeout d{};
-            TRY(d.consistency, read_consistency(in));
-            TRY(d.received, in.i32());
-            TRY(d.block_for, in.i32());
+            TRY(auto d, read_replicas<WriteTimeout>(in));
             TRY(d.write_type, read_string(in));
             if (version == ProtocolVersion::v5 && d.write_type == "CAS") {
                 TRY(d.contentions, in.u16());
@@ -62,27 +69,18 @@ Result<ErrorDetail> read_detail(Reader& in, ErrorCode code, ProtocolVersion vers
             return d;
         }
         case ErrorCode::read_timeout: {
-            ReadTimeout d{};
-            TRY(d.consistency, read_consistency(in));
-            TRY(d.received, in.i32());
-            TRY(d.block_for, in.i32());
+            TRY(auto d, read_replicas<ReadTimeout>(in));
             TRY(d.data_present, in.u8());
             return d;
         }
         case ErrorCode::read_failure: {
-            ReadFailure d{};
-            TRY(d.consistency, read_consistency(in));
-            TRY(d.received, in.i32());
-            TRY(d.block_for, in.i32());
+            TRY(auto d, read_replicas<ReadFailure>(in));
             TRY(d.failures, read_failures(in, version));
             TRY(d.data_present, in.u8());
             return d;
         }
         case ErrorCode::write_failure: {
-            WriteFailure d{};
-            TRY(d.consistency, read_consistency(in));
-            TRY(d.received, in.i32());
-            TRY(d.block_for, in.i32());
+            TRY(auto d, read_replicas<WriteFailure>(in));
             TRY(d.failures, read_failures(in, version));
             TRY(d.write_type, read_string(in));
             return d;
@@ -95,10 +93,7 @@ Result<ErrorDetail> read_detail(Reader& in, ErrorCode code, ProtocolVersion vers
             return d;
         }
         case ErrorCode::cas_write_unknown: {
-            CasWriteUnknown d{};
-            TRY(d.consistency, read_consistency(in));
-            TRY(d.received, in.i32());
-            TRY(d.block_for, in.i32());
+            TRY(auto d, read_replicas<CasWriteUnknown>(in));
             return d;
         }
         case ErrorCode::already_exists: {
@@ -185,13 +180,13 @@ std::string_view to_string(ErrorCode code) {
 }
 
 Result<ErrorMessage> decode_error(const FrameView& frame) {
-    TRY(auto body, open(frame, Opcode::error));
+    TRY(auto in, open(frame, Opcode::error));
     ErrorMessage error;
-    TRY(const auto code, body.in.i32());
+    TRY(const auto code, in.i32());
     error.code = static_cast<ErrorCode>(code);
-    TRY(error.message, read_string(body.in));
-    TRY(error.detail, read_detail(body.in, error.code, frame.version()));
-    TRY(expect_end(body.in));
+    TRY(error.message, read_string(in));
+    TRY(error.detail, read_detail(in, error.code, frame.version()));
+    TRY(expect_end(in));
     return error;
 }
 

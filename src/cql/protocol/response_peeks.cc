@@ -9,8 +9,8 @@ namespace penumbra::cql {
 using namespace responses;
 
 Result<ResultKind> peek_result_kind(const FrameView& frame) {
-    TRY(auto body, open(frame, Opcode::result));
-    TRY(const auto code, body.in.i32());
+    TRY(auto in, open(frame, Opcode::result));
+    TRY(const auto code, in.i32());
     if (code < static_cast<std::int32_t>(ResultKind::void_) ||
         code > static_cast<std::int32_t>(ResultKind::schema_change)) {
         return fail(Errc::malformed, fmt::format("unknown result kind {}", code));
@@ -19,8 +19,8 @@ Result<ResultKind> peek_result_kind(const FrameView& frame) {
 }
 
 Result<ErrorCode> peek_error_code(const FrameView& frame) {
-    TRY(auto body, open(frame, Opcode::error));
-    TRY(const auto code, body.in.i32());
+    TRY(auto in, open(frame, Opcode::error));
+    TRY(const auto code, in.i32());
     return static_cast<ErrorCode>(code);
 }
 
@@ -31,8 +31,7 @@ bool is_unprepared(const FrameView& frame) {
 }
 
 Result<RowsPeek> peek_rows(const FrameView& frame) {
-    TRY(auto body, open(frame, Opcode::result));
-    auto& in = body.in;
+    TRY(auto in, open(frame, Opcode::result));
     TRY(const auto kind, in.i32());
     if (kind != static_cast<std::int32_t>(ResultKind::rows))
         return fail(Errc::malformed, "expected a ROWS result, got another kind");

@@ -172,6 +172,15 @@ Result<PreparedResult> read_prepared(Reader& in, ProtocolVersion version) {
     return prepared;
 }
 
+/// For a response whose message is one notation.
+template <class T>
+Result<T> decode_whole(const FrameView& frame, Opcode opcode, Result<T> (*notation)(Reader&)) {
+    TRY(auto in, open(frame, opcode));
+    TRY(const auto message, notation(in));
+    TRY(expect_end(in));
+    return message;
+}
+
 // ---- writing
 
 FrameBuilder begin_result(Bytes& out, const ResponseHead& head, ResultKind kind) {
@@ -204,27 +213,20 @@ Result<ResponsePrefix> read_response_prefix(const FrameView& frame) {
 }
 
 Status decode_ready(const FrameView& frame) {
-    TRY(const auto body, open(frame, Opcode::ready));
-    return expect_end(body.in);
+    TRY(const auto in, open(frame, Opcode::ready));
+    return expect_end(in);
 }
 
 Result<std::string_view> decode_authenticate(const FrameView& frame) {
-    TRY(auto body, open(frame, Opcode::authenticate));
-    TRY(const auto authenticator, read_string(body.in));
-    TRY(expect_end(body.in));
-    return authenticator;
+    return decode_whole(frame, Opcode::authenticate, read_string);
 }
 
 Result<StringMultimapView> decode_supported(const FrameView& frame) {
-    TRY(auto body, open(frame, Opcode::supported));
-    TRY(const auto options, read_string_multimap(body.in));
-    TRY(expect_end(body.in));
-    return options;
+    return decode_whole(frame, Opcode::supported, read_string_multimap);
 }
 
 Result<ResultMessage> decode_result(const FrameView& frame) {
-    TRY(auto body, open(frame, Opcode::result));
-    auto& in = body.in;
+    TRY(auto in, open(frame, Opcode::result));
     const auto version = frame.version();
     TRY(const auto code, in.i32());
     ResultMessage result;
@@ -232,8 +234,7 @@ Result<ResultMessage> decode_result(const FrameView& frame) {
         case ResultKind::void_:
             break;
         case ResultKind::rows: {
-            TRY(auto rows, read_rows(in, version));
-            result = std::move(rows);
+            TRY(result, read_rows(in, version));
             break;
         }
         case ResultKind::set_keyspace: {
@@ -242,13 +243,11 @@ Result<ResultMessage> decode_result(const FrameView& frame) {
             break;
         }
         case ResultKind::prepared: {
-            TRY(auto prepared, read_prepared(in, version));
-            result = std::move(prepared);
+            TRY(result, read_prepared(in, version));
             break;
         }
         case ResultKind::schema_change: {
-            TRY(const auto change, read_schema_change(in));
-            result = change;
+            TRY(result, read_schema_change(in));
             break;
         }
         default:
@@ -259,13 +258,11 @@ Result<ResultMessage> decode_result(const FrameView& frame) {
 }
 
 Result<EventMessage> decode_event(const FrameView& frame) {
-    TRY(auto body, open(frame, Opcode::event));
-    auto& in = body.in;
+    TRY(auto in, open(frame, Opcode::event));
     TRY(const auto type, read_string(in));
     EventMessage event;
     if (type == "SCHEMA_CHANGE") {
-        TRY(const auto change, read_schema_change(in));
-        event = change;
+        TRY(event, read_schema_change(in));
     } else if (type == "TOPOLOGY_CHANGE" || type == "STATUS_CHANGE") {
         NodeEvent node{type, {}, {}};
         TRY(node.change, read_string(in));
@@ -281,13 +278,6 @@ Result<EventMessage> decode_event(const FrameView& frame) {
 
 namespace {
 
-Result<CellView> decode_token(const FrameView& frame, Opcode opcode) {
-    TRY(auto body, open(frame, opcode));
-    TRY(const auto token, read_bytes(body.in));
-    TRY(expect_end(body.in));
-    return token;
-}
-
 /// What a control-path read does with a frame that is not a RESULT.
 Status expect_result(const FrameView& frame) {
     if (frame.header.opcode != Opcode::error) return ok();
@@ -298,10 +288,10 @@ Status expect_result(const FrameView& frame) {
 }  // namespace
 
 Result<CellView> decode_auth_challenge(const FrameView& frame) {
-    return decode_token(frame, Opcode::auth_challenge);
+    return decode_whole(frame, Opcode::auth_challenge, read_bytes);
 }
 Result<CellView> decode_auth_success(const FrameView& frame) {
-    return decode_token(frame, Opcode::auth_success);
+    return decode_whole(frame, Opcode::auth_success, read_bytes);
 }
 
 Result<RowsView> decode_rows(const FrameView& frame) {

@@ -11,20 +11,16 @@ inline std::uint32_t at(const Reader& in) {
     return static_cast<std::uint32_t>(in.position());
 }
 
-struct Body {
-    Reader in;
-    ResponsePrefix prefix;
-};
-
-inline Result<Body> open(const FrameView& frame, Opcode opcode) {
+/// A reader at the start of the message, if the frame is this response.
+inline Result<Reader> open(const FrameView& frame, Opcode opcode) {
     if (frame.header.opcode != opcode) {
         return fail(Errc::malformed,
                     fmt::format("{} where {} is due", to_string(frame.header.opcode), to_string(opcode)));
     }
-    TRY(auto prefix, read_response_prefix(frame));
-    Body body{Reader(frame.body()), prefix};
-    TRY(body.in.skip(prefix.size));
-    return body;
+    TRY(const auto prefix, read_response_prefix(frame));
+    Reader in(frame.body());
+    TRY(in.skip(prefix.size));
+    return in;
 }
 
 inline Status expect_end(const Reader& in) {

@@ -13,13 +13,9 @@ auto missing(std::string_view column) {
     return fail(Errc::not_found, "column " + std::string(column) + " is missing or null");
 }
 
-Error in_column(Error error, std::string_view column) {
-    return std::move(error).in("column " + std::string(column));
-}
-
 template <class T>
 Result<T> named(Result<T> result, std::string_view column) {
-    if (!result) return fail(in_column(std::move(result).error(), column));
+    if (!result) return fail(std::move(result).error().in("column " + std::string(column)));
     return result;
 }
 
