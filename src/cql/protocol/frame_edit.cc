@@ -9,6 +9,17 @@
 
 namespace penumbra::cql {
 
+namespace {
+
+template <class T>
+std::array<Byte, sizeof(T)> wire_bytes(T number) {
+    std::array<Byte, sizeof(T)> bytes;
+    store_be(bytes.data(), number);
+    return bytes;
+}
+
+}  // namespace
+
 // Each forwarded request passes here. GCC would call the general vector::insert, and inlining drops its unused cases.
 [[gnu::flatten]] void append_execute(Bytes& out, const FrameView& frame, const ExecutedView& execute,
                                      const ParametersView& parameters, std::int16_t stream, BytesView id,
@@ -93,16 +104,12 @@ void FrameEdit::add_timestamp(const ParametersView& parameters, std::int64_t mic
 }
 
 void FrameEdit::set_timestamp(const ParametersView& parameters, std::int64_t micros) {
-    Byte bytes[8];
-    store_be(bytes, micros);
     patch_parameter_flags(parameters, query_flag::kTimestamp, 0);
-    put(Part::timestamp, parameters.timestamp_at, parameters.timestamp ? 8 : 0, bytes);
+    put(Part::timestamp, parameters.timestamp_at, parameters.timestamp ? 8 : 0, wire_bytes(micros));
 }
 
 void FrameEdit::replace_consistency(const ParametersView& parameters, Consistency consistency) {
-    Byte bytes[2];
-    store_be(bytes, static_cast<std::uint16_t>(consistency));
-    put(Part::consistency, parameters.consistency_at, 2, bytes);
+    put(Part::consistency, parameters.consistency_at, 2, wire_bytes(static_cast<std::uint16_t>(consistency)));
 }
 
 void FrameEdit::replace_paging_state(const ParametersView& parameters, CellView state) {
@@ -112,9 +119,8 @@ void FrameEdit::replace_paging_state(const ParametersView& parameters, CellView 
         patch_parameter_flags(parameters, 0, query_flag::kPagingState);
         return;
     }
-    Byte size[4];
-    store_be(size, static_cast<std::uint32_t>(state.bytes().size()));
-    put(Part::paging_state, parameters.paging_state_at, old, size);
+    put(Part::paging_state, parameters.paging_state_at, old,
+        wire_bytes(static_cast<std::uint32_t>(state.bytes().size())));
     put(Part::paging_state, parameters.serial_consistency_at, 0, state.bytes());
     patch_parameter_flags(parameters, query_flag::kPagingState, 0);
 }
@@ -137,29 +143,23 @@ void FrameEdit::insert_extra(Part part, const ValuesView& values, std::span<cons
     auto place = values.at();
     for (const auto& value : extra) {
         for (; index < value.before && it != end; ++it, ++index) place = (*it).at + (*it).size;
-        Byte size[4];
         const auto bytes = value.value.bytes();
         std::int32_t length = value.value.is_null() ? -1 : -2;
         if (value.value.has_value()) length = static_cast<std::int32_t>(bytes.size());
-        store_be(size, length);
         if (values.named()) {
-            Byte name_size[2];
-            store_be(name_size, static_cast<std::uint16_t>(value.name.size()));
-            put(part, place, 0, name_size);
+            put(part, place, 0, wire_bytes(static_cast<std::uint16_t>(value.name.size())));
             put(part, place, 0, bytes_of(value.name));
         }
-        put(part, place, 0, size);
+        put(part, place, 0, wire_bytes(length));
         put(part, place, 0, bytes);
     }
 }
 
 void FrameEdit::add_values(const ParametersView& parameters, std::span<const ExtraValue> extra) {
     if (extra.empty()) return;
-    Byte count[2];
     const auto sum = static_cast<std::uint16_t>(parameters.values.size() + extra.size());
-    store_be(count, sum);
     const bool had = parameters.has(query_flag::kValues);
-    put(Part::values, parameters.values_at, had ? 2 : 0, count);
+    put(Part::values, parameters.values_at, had ? 2 : 0, wire_bytes(sum));
     // Without values of its own the frame has no names either, and nothing to put in front of.
     const ValuesView none(0, ValuesView::Named::no, parameters.version, parameters.values_at, {});
     insert_extra(Part::values, had ? parameters.values : none, extra);
@@ -168,17 +168,14 @@ void FrameEdit::add_values(const ParametersView& parameters, std::span<const Ext
 
 void FrameEdit::add_values(const BatchChild& child, std::span<const ExtraValue> extra) {
     if (extra.empty()) return;
-    Byte count[2];
-    store_be(count, static_cast<std::uint16_t>(child.values.size() + extra.size()));
-    put(Part::child_values, child.values_at, 2, count);
+    put(Part::child_values, child.values_at, 2,
+        wire_bytes(static_cast<std::uint16_t>(child.values.size() + extra.size())));
     insert_extra(Part::child_values, child.values, extra);
 }
 
 void FrameEdit::replace_values(const ParametersView& parameters, std::uint16_t count, BytesView values) {
     const bool had = parameters.has(query_flag::kValues);
-    Byte size[2];
-    store_be(size, count);
-    put(Part::values, parameters.values_at, had ? 2 : 0, size);
+    put(Part::values, parameters.values_at, had ? 2 : 0, wire_bytes(count));
     if (had) {
         put(Part::values, parameters.values.at(), parameters.values.bytes().size(), values);
     } else {
@@ -188,36 +185,26 @@ void FrameEdit::replace_values(const ParametersView& parameters, std::uint16_t c
 }
 
 void FrameEdit::replace_values(const BatchChild& child, std::uint16_t count, BytesView values) {
-    Byte size[2];
-    store_be(size, count);
-    put(Part::child_values, child.values_at, 2, size);
+    put(Part::child_values, child.values_at, 2, wire_bytes(count));
     put(Part::child_values, child.values.at(), child.values.bytes().size(), values);
 }
 
-namespace {
-
-std::array<Byte, 4> long_size(std::size_t size) {
-    std::array<Byte, 4> bytes;
-    store_be(bytes.data(), static_cast<std::uint32_t>(size));
-    return bytes;
+void FrameEdit::replace_text(std::size_t at, std::string_view old, std::string_view text) {
+    put(Part::statement, at, 4, wire_bytes(static_cast<std::uint32_t>(text.size())));
+    put(Part::statement, at + 4, old.size(), bytes_of(text));
 }
 
-}  // namespace
-
 void FrameEdit::replace_query(const QueryView& query, std::string_view text) {
-    put(Part::statement, query.query_at, 4, long_size(text.size()));
-    put(Part::statement, query.query_at + 4, query.query.size(), bytes_of(text));
+    replace_text(query.query_at, query.query, text);
 }
 
 void FrameEdit::replace_query(const PrepareView& prepare, std::string_view text) {
-    put(Part::statement, prepare.query_at, 4, long_size(text.size()));
-    put(Part::statement, prepare.query_at + 4, prepare.query.size(), bytes_of(text));
+    replace_text(prepare.query_at, prepare.query, text);
 }
 
 void FrameEdit::replace_query(const BatchChild& child, std::string_view text) {
     ASSERT(!child.prepared);
-    put(Part::statement, child.statement_at, 4, long_size(text.size()));
-    put(Part::statement, child.statement_at + 4, child.query.size(), bytes_of(text));
+    replace_text(child.statement_at, child.query, text);
 }
 
 void FrameEdit::replace_short_bytes(Part part, std::size_t at, std::size_t old_size, BytesView bytes) {
@@ -226,9 +213,7 @@ void FrameEdit::replace_short_bytes(Part part, std::size_t at, std::size_t old_s
         put(part, at + 2, old_size, bytes);
         return;
     }
-    Byte size[2];
-    store_be(size, static_cast<std::uint16_t>(bytes.size()));
-    put(part, at, 2, size);
+    put(part, at, 2, wire_bytes(static_cast<std::uint16_t>(bytes.size())));
     put(part, at + 2, old_size, bytes);
 }
 

@@ -112,6 +112,7 @@ class FrameEdit {
     void put(Part part, std::size_t at, std::size_t removed, BytesView inserted);
     void patch_parameter_flags(const ParametersView& parameters, std::uint32_t set, std::uint32_t cleared);
     void insert_extra(Part part, const ValuesView& values, std::span<const ExtraValue> extra);
+    void replace_text(std::size_t at, std::string_view old, std::string_view text);
     void replace_short_bytes(Part part, std::size_t at, std::size_t old_size, BytesView bytes);
 
     BytesView frame_;
