@@ -37,11 +37,6 @@ const Property* find_property(const Statement& statement, std::string_view name)
     return found == all.end() ? nullptr : &*found;
 }
 
-std::optional<OptionMap> map_property(const Statement& statement, std::string_view name) {
-    const auto* property = find_property(statement, name);
-    return property ? OptionMap::from(statement.text, property->value) : std::nullopt;
-}
-
 std::string_view keyspace_of(const Statement& statement, const Options& options) {
     return statement.table.qualified() ? statement.table.keyspace : std::string_view(options.keyspace);
 }
@@ -158,6 +153,11 @@ bool gets_tablets(const Statement& statement, const Dialect& to, const Options& 
 }
 
 }  // namespace
+
+std::optional<OptionMap> map_property(const Statement& statement, std::string_view name) {
+    const auto* property = find_property(statement, name);
+    return property ? OptionMap::from(statement.text, property->value) : std::nullopt;
+}
 
 const Table* table_of(const Statement& statement, const Options& options) {
     return options.tables ? options.tables->table(keyspace_of(statement, options), statement.table.name) : nullptr;

@@ -14,6 +14,8 @@
 /// means that the rule does not apply.
 namespace penumbra::cql::ddl {
 
+/// The value of a property after WITH, if it is a map.
+std::optional<OptionMap> map_property(const Statement& statement, std::string_view name);
 /// The table that the statement names, if Options::tables has it.
 const Table* table_of(const Statement& statement, const Options& options);
 /// The default TTL in seconds that the table has after the statement.

@@ -16,8 +16,7 @@ namespace penumbra::cql::ddl {
 namespace {
 
 std::string_view without_package(std::string_view class_name) {
-    const auto dot = class_name.rfind('.');
-    return dot == std::string_view::npos ? class_name : class_name.substr(dot + 1);
+    return class_name.substr(class_name.rfind('.') + 1);
 }
 
 bool is_true(std::string_view value) {
@@ -26,9 +25,7 @@ bool is_true(std::string_view value) {
 
 /// `schema copy` asks for them in a keyspace with a vector index.
 bool asks_for_tablets(const Statement& statement) {
-    const auto& all = statement.schema->properties;
-    const auto tablets = std::ranges::find(all, std::string_view("tablets"), &Property::name);
-    const auto chosen = tablets == all.end() ? std::nullopt : OptionMap::from(statement.text, tablets->value);
+    const auto chosen = map_property(statement, "tablets");
     return chosen && is_true(chosen->value_or("enabled", "true"));
 }
 

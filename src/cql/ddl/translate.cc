@@ -166,6 +166,24 @@ class Work {
     void drop_columns(std::size_t from);
     void alter_type(std::size_t from);
     void roles();
+    /// Leaves out an IF [NOT] EXISTS, so the server may refuse the statement because there is nothing to do.
+    void leave_out_condition(std::size_t first, std::size_t last) {
+        leave_out(first, last, fmt::format("{} does not support it in this statement", to_string(to_)));
+        may_be_fine_ = true;
+    }
+    /// The same for a list of columns: each gets a statement, in which it replaces the tokens [first, last).
+    void split_columns(std::size_t first, std::size_t last, std::string_view condition,
+                       const std::vector<std::string>& pieces) {
+        report(fmt::format("{} omitted, one statement for each column", condition),
+               fmt::format("{} does not support it in this statement", to_string(to_)));
+        may_be_fine_ = true;
+        for (const auto& piece : pieces) {
+            const auto kept = edits_.size();
+            replace_tokens(first, last, piece);
+            step(edited());
+            edits_.resize(kept);
+        }
+    }
     bool if_exists_of_alter() const { return to_.cassandra_since(4, 1); }
 
     const Statement& s_;
@@ -224,8 +242,7 @@ void Work::properties(PropertyOf of, bool required) {
 
 /// One column definition, or a PRIMARY KEY, of CREATE TABLE or ADD.
 std::string Work::column(std::size_t first, std::size_t last) {
-    std::vector<Edit> outer;
-    std::swap(outer, edits_);
+    auto outer = std::exchange(edits_, {});
     if (!is(first, "primary")) {
         for (std::size_t i = first + 1; i < last; ++i) {
             const auto mask_end = past_mask(i);
@@ -253,9 +270,7 @@ std::string Work::column(std::size_t first, std::size_t last) {
             }
         }
     }
-    std::vector<Edit> inner;
-    std::swap(inner, edits_);
-    std::swap(outer, edits_);
+    const auto inner = std::exchange(edits_, std::move(outer));
     if (inner.empty()) return std::string(text(first, last));
     std::string out;
     std::uint32_t from = begin(first);
@@ -323,8 +338,7 @@ void Work::create_index() {
         return;
     }
     const auto implementation = decoded(close + 1);
-    const auto bare =
-        implementation.substr(implementation.rfind('.') == std::string::npos ? 0 : implementation.rfind('.') + 1);
+    const auto bare = implementation.substr(implementation.rfind('.') + 1);
     const bool sai = bare == "sai" || bare == "StorageAttachedIndex";
     const auto make_plain = [&](std::string why) {
         if (is_custom) replace_tokens(custom, custom + 1, "");
@@ -395,8 +409,7 @@ void Work::alter() {
     if (change.if_exists && !if_exists_of_alter()) {
         const auto words = at(change.name.range.begin);
         if (words >= 2 && is_name(words) && is(words - 1, "exists") && is(words - 2, "if")) {
-            leave_out(words - 2, words, fmt::format("{} does not support it in this statement", to_string(to_)));
-            may_be_fine_ = true;
+            leave_out_condition(words - 2, words);
         }
     }
     const auto from = at(change.name.range.end);
@@ -433,8 +446,7 @@ void Work::alter_table(std::size_t from) {
         drop_columns(from + 1);
     } else if (is(from, "rename") && is(from + 1, "if") && is(from + 2, "exists") && is_name(from + 3) &&
                !if_exists_of_alter()) {
-        leave_out(from + 1, from + 3, fmt::format("{} does not support it in this statement", to_string(to_)));
-        may_be_fine_ = true;
+        leave_out_condition(from + 1, from + 3);
     } else if (is(from, "alter") && !to_.cassandra_since(5, 0)) {
         for (auto i = from; i < size(); ++i) {
             if (!is(i, "masked")) continue;
@@ -463,19 +475,7 @@ void Work::alter_columns(std::size_t from) {
         changed |= definitions.back() != text(a, b);
     }
     if (definitions.empty() || result_.refused()) return;
-    if (conditional && !if_exists_of_alter()) {
-        report("IF NOT EXISTS omitted, one statement for each column",
-               fmt::format("{} does not support it in this statement", to_string(to_)));
-        may_be_fine_ = true;
-        auto& edits = edits_;
-        for (const auto& definition : definitions) {
-            const auto kept = edits.size();
-            replace_tokens(first, size(), definition);
-            step(edited());
-            edits.resize(kept);
-        }
-        return;
-    }
+    if (conditional && !if_exists_of_alter()) return split_columns(first, size(), "IF NOT EXISTS", definitions);
     if (to_.scylla && !grouped && definitions.size() > 1) {
         report("parentheses added around the columns", "ScyllaDB requires them");
         changed = true;
@@ -502,15 +502,9 @@ void Work::drop_columns(std::size_t from) {
     const auto listed = grouped ? parts(from + 1, names_end - 1) : parts(from, names_end);
     if (listed.empty() || !std::ranges::all_of(listed, [&](const auto& at) { return is_name(at.first); })) return;
     if (conditional && !if_exists_of_alter()) {
-        report("IF EXISTS omitted, one statement for each column",
-               fmt::format("{} does not support it in this statement", to_string(to_)));
-        may_be_fine_ = true;
-        for (const auto& [a, b] : listed) {
-            const auto kept = edits_.size();
-            replace_tokens(first, names_end, std::string(text(a, b)));
-            step(edited());
-            edits_.resize(kept);
-        }
+        std::vector<std::string> names;
+        for (const auto& [a, b] : listed) names.emplace_back(text(a, b));
+        split_columns(first, names_end, "IF EXISTS", names);
     } else if (to_.scylla && !grouped && listed.size() > 1) {
         report("parentheses added around the columns", "ScyllaDB requires them");
         replace_tokens(from, names_end, fmt::format("({})", text(from, names_end)));
@@ -523,8 +517,7 @@ void Work::alter_type(std::size_t from) {
     const bool rename = is(from, "rename") && is(from + 1, "if") && is(from + 2, "exists");
     const auto past_condition = from + (add ? 4 : 3);
     if ((!add && !rename) || !is_name(past_condition)) return;
-    leave_out(from + 1, past_condition, fmt::format("{} does not support it in this statement", to_string(to_)));
-    may_be_fine_ = true;
+    leave_out_condition(from + 1, past_condition);
 }
 
 /// CREATE and ALTER ROLE, GRANT and REVOKE

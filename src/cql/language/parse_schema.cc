@@ -181,14 +181,8 @@ bool Parser::drop(Statement& s) {
     }
 }
 
-/// GRANT, REVOKE: the resource after ON, if there is one (a role is granted without).
+/// GRANT, REVOKE, LIST: the resource after ON, if there is one (a role is granted without).
 bool Parser::grant(Statement& s) {
-    skip_until({"on"});
-    if (accept_word("on") && !resource(s)) return false;
-    return rest();
-}
-
-bool Parser::list(Statement& s) {
     skip_until({"on"});
     if (accept_word("on") && !resource(s)) return false;
     return rest();

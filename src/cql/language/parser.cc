@@ -75,7 +75,7 @@ bool Parser::statement(Statement& s) {
     }
     if (accept_word("list")) {
         s.kind = StatementKind::list;
-        return list(s);
+        return grant(s);
     }
     if (accept_word("describe") || accept_word("desc")) {
         s.kind = StatementKind::describe;

@@ -153,7 +153,6 @@ class Parser {
     bool create_index(Statement& s, SchemaStatement& change);
     bool create_view(Statement& s, SchemaStatement& change);
     bool grant(Statement& s);
-    bool list(Statement& s);
     bool resource(Statement& s);
     bool describe(Statement& s);
     bool rest();
