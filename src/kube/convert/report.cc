@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "base/enum_names.h"
+#include "kube/yaml/text.h"
 
 namespace penumbra::kube {
 
@@ -44,15 +45,13 @@ std::string wrap(std::string_view text, std::size_t indent, std::size_t width) {
     std::string out, line;
     const std::string pad(indent, ' ');
     while (!text.empty()) {
-        const auto end = std::min(text.find(' '), text.size());
-        const auto word = text.substr(0, end);
+        const auto word = take_until(text, " ");
         if (!line.empty() && indent + line.size() + 1 + word.size() > width) {
             out += pad + line + '\n';
             line.clear();
         }
         if (!line.empty()) line += ' ';
         line += word;
-        text.remove_prefix(std::min(end + 1, text.size()));
     }
     return line.empty() ? out : out + pad + line + '\n';
 }

@@ -10,6 +10,7 @@
 #include "kube/convert/to_scylla_parts.h"
 #include "kube/model/model.h"
 #include "kube/yaml/quantity.h"
+#include "kube/yaml/text.h"
 #include "kube/yaml/yaml.h"
 
 namespace penumbra::kube {
@@ -561,18 +562,12 @@ class ToCassandra {
                           "cass-operator generates a superuser and stores its password in the Secret "
                           "<clusterName>-superuser. Set superuserSecretName to use your own credentials");
         }
-        std::string_view users;
         const auto list = annotation(kUsersAnnotation);
-        users = list;
-        while (!users.empty()) {
-            const auto comma = std::min(users.find(','), users.size());
-            const auto one = users.substr(0, comma);
-            users.remove_prefix(std::min(comma + 1, users.size()));
-            const auto colon = one.find(':');
+        for (std::string_view users = list; !users.empty();) {
+            auto one = take_until(users, ",");
             Node& user = spec()["users"].push(Node::map());
-            user.set("secretName", Node::string(one.substr(0, colon)));
-            user.set("superuser",
-                     Node::boolean(colon != std::string_view::npos && one.substr(colon + 1) == "superuser"));
+            user.set("secretName", Node::string(take_until(one, ":")));
+            user.set("superuser", Node::boolean(one == "superuser"));
         }
         if (!list.empty())
             map_.changed(join_path("metadata.annotations", kUsersAnnotation), "CassandraDatacenter spec.users", {},

@@ -10,6 +10,7 @@
 #include "kube/convert/scylla_objects.h"
 #include "kube/model/model.h"
 #include "kube/validate/rules.h"
+#include "kube/yaml/text.h"
 
 namespace penumbra::kube {
 
@@ -117,13 +118,11 @@ void put(Node& root, std::string_view path, const Node& value) {
     Node* at = &root;
     while (!path.empty()) {
         if (!at->is_map() && !at->is_null()) return;  // not what the field holds; the check of the shape says so
-        const auto dot = std::min(path.find('.'), path.size());
-        const auto key = path.substr(0, dot);
+        const auto key = take_until(path, ".");
         const bool is_new = !at->find(key);
         Node& below = (*at)[key];
         if (is_new) at->entries.back().mark = value.mark;  // where the user has it
         at = &below;
-        path.remove_prefix(std::min(dot + 1, path.size()));
     }
     *at = value;
 }

@@ -4,6 +4,7 @@
 #include <array>
 #include <set>
 
+#include <boost/crc.hpp>
 #include <fmt/format.h>
 
 #include "kube/yaml/yaml.h"
@@ -13,12 +14,9 @@ namespace penumbra::kube {
 namespace {
 
 std::uint32_t crc32(std::string_view text) {
-    std::uint32_t crc = 0xffffffffu;
-    for (const char c : text) {
-        crc ^= static_cast<unsigned char>(c);
-        for (int bit = 0; bit < 8; ++bit) crc = (crc >> 1) ^ (0xedb88320u & (0u - (crc & 1u)));
-    }
-    return ~crc;
+    boost::crc_32_type crc;
+    crc.process_bytes(text.data(), text.size());
+    return crc.checksum();
 }
 
 void collect(const Node& node, const std::string& path, std::vector<std::pair<std::string, std::string>>& out) {

@@ -2,11 +2,14 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <optional>
+#include <ranges>
 #include <vector>
 
+#include <boost/algorithm/string/case_conv.hpp>
 #include <fmt/format.h>
+
+#include "kube/yaml/text.h"
 
 namespace penumbra::kube {
 
@@ -29,16 +32,10 @@ constexpr std::array kFields{
 
 std::optional<int> number_in(std::string_view text, const CronField& field) {
     if (text.size() == 3 && !field.words.empty()) {
-        std::string low(text);
-        std::transform(low.begin(), low.end(), low.begin(),
-                       [](char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c; });
-        const auto at = field.words.find(low);
+        const auto at = field.words.find(boost::to_lower_copy(std::string(text)));
         if (at != std::string_view::npos && at % 3 == 0) return field.least + static_cast<int>(at / 3);
     }
-    int value = 0;
-    const auto result = std::from_chars(text.data(), text.data() + text.size(), value);
-    if (text.empty() || result.ec != std::errc() || result.ptr != text.data() + text.size()) return std::nullopt;
-    return value;
+    return parse_number<int>(text);
 }
 
 /// One part of a field between commas: `*`, `5`, `1-5`, and any of them with `/step`.
@@ -61,16 +58,6 @@ std::string range_problem(std::string_view part, const CronField& field) {
     return {};
 }
 
-std::vector<std::string_view> split(std::string_view text, std::string_view separators, bool keep_empty) {
-    std::vector<std::string_view> parts;
-    while (true) {
-        const auto end = std::min(text.find_first_of(separators), text.size());
-        if (end > 0 || keep_empty) parts.push_back(text.substr(0, end));
-        if (end == text.size()) return parts;
-        text.remove_prefix(end + 1);
-    }
-}
-
 }  // namespace
 
 std::string cron_problem(std::string_view text) {
@@ -81,13 +68,14 @@ std::string cron_problem(std::string_view text) {
         if (text.starts_with(every) && is_duration(text.substr(every.size()))) return {};
         return fmt::format("`{}` is not one of @yearly, @monthly, @weekly, @daily, @hourly and @every 6h", text);
     }
-    const auto fields = split(text, " \t", false);
+    const auto fields = words_of(text, " \t");
     if (fields.size() != 5 && fields.size() != 6)
         return fmt::format("{} fields instead of five (or six, with seconds first)", fields.size());
     const auto skipped = kFields.size() - fields.size();
     for (std::size_t i = 0; i < fields.size(); ++i) {
-        for (const auto part : split(fields[i], ",", true)) {
-            if (auto problem = range_problem(part, kFields[i + skipped]); !problem.empty()) return problem;
+        for (const auto part : std::views::split(fields[i], ',')) {
+            if (auto problem = range_problem({part.begin(), part.end()}, kFields[i + skipped]); !problem.empty())
+                return problem;
         }
     }
     return {};

@@ -1,7 +1,6 @@
 #include "kube/model/schema.h"
 
 #include <algorithm>
-#include <charconv>
 
 #include <fmt/format.h>
 
@@ -9,30 +8,21 @@
 #include "kube/model/model.h"
 #include "kube/model/schedule.h"
 #include "kube/yaml/quantity.h"
+#include "kube/yaml/text.h"
 
 namespace penumbra::kube {
 
 namespace {
 
-std::string_view trim(std::string_view text) {
-    while (!text.empty() && (text.front() == ' ' || text.front() == '\t')) text.remove_prefix(1);
-    while (!text.empty() && (text.back() == ' ' || text.back() == '\t' || text.back() == '\r')) text.remove_suffix(1);
-    return text;
-}
-
 std::string_view take_word(std::string_view& text) {
     text = trim(text);
-    const auto end = std::min(text.find(' '), text.size());
-    const auto word = text.substr(0, end);
-    text.remove_prefix(end);
-    return word;
+    return take_until(text, " ");
 }
 
 std::int64_t to_integer(std::string_view text) {
-    std::int64_t value = 0;
-    const auto result = std::from_chars(text.data(), text.data() + text.size(), value);
-    ASSERT(result.ec == std::errc() && result.ptr == text.data() + text.size());
-    return value;
+    const auto value = parse_number<std::int64_t>(text);
+    ASSERT(value.has_value());
+    return *value;
 }
 
 std::string_view describe(const Node& node) {
@@ -208,12 +198,9 @@ const Type* Schema::parse_type(std::string_view text) {
 //   include NAME                         the fields of another object, in place
 void Schema::load(std::string_view table) {
     Type* current = nullptr;
-    while (!table.empty()) {
-        const auto end = table.find('\n');
-        const bool indented = table.starts_with(' ');  // a field may be called `type` or `kind`
-        auto line = trim(table.substr(0, end));
-        table.remove_prefix(end == std::string_view::npos ? table.size() : end + 1);
-        if (line.empty() || line.starts_with('#')) continue;
+    for (auto line : words_of(table, "\n")) {
+        if (line.starts_with('#')) continue;
+        const bool indented = line.starts_with(' ');  // a field may be called `type` or `kind`
         auto word = take_word(line);
         if (!indented && word == "type") {
             current = &storage_.emplace_back();
@@ -244,21 +231,13 @@ void Schema::load(std::string_view table) {
                 field.deprecated = trim(line.substr(1));
                 break;
             }
-            const auto option = take_word(line);
-            const auto equals = option.find('=');
-            ASSERT(equals != std::string_view::npos);
-            const auto key = option.substr(0, equals);
-            auto value = option.substr(equals + 1);
+            auto value = take_word(line);
+            const auto key = take_until(value, "=");
+            ASSERT(!value.empty());
             if (key == "min") field.min = to_integer(value);
             if (key == "max") field.max = to_integer(value);
             if (key == "length") field.min_length = static_cast<std::size_t>(to_integer(value));
-            if (key == "enum") {
-                while (!value.empty()) {
-                    const auto comma = std::min(value.find(','), value.size());
-                    field.allowed.emplace_back(value.substr(0, comma));
-                    value.remove_prefix(std::min(comma + 1, value.size()));
-                }
-            }
+            while (key == "enum" && !value.empty()) field.allowed.emplace_back(take_until(value, ","));
         }
         current->fields.push_back(std::move(field));
     }

@@ -4,12 +4,12 @@
 #include <array>
 #include <charconv>
 #include <map>
-#include <set>
 
 #include <fmt/format.h>
 
 #include "base/assert.h"
 #include "base/enum_names.h"
+#include "kube/yaml/text.h"
 
 namespace penumbra::kube {
 
@@ -508,13 +508,6 @@ vector_store_primary_uri vector_store_secondary_uri view_building view_flow_cont
 view_hints_directory wasm_cache_memory_fraction wasm_udf_memory_limit workdir
 )";
 
-std::string_view take_word(std::string_view& line) {
-    const auto end = std::min(line.find(' '), line.size());
-    const auto word = line.substr(0, end);
-    line.remove_prefix(std::min(end + 1, line.size()));
-    return word;
-}
-
 template <class Enum>
 Enum enumerator_of(std::string_view word) {
     const auto value = parse_enum<Enum>(word);
@@ -527,22 +520,17 @@ struct Keys {
     std::map<std::string, std::size_t, std::less<>> by_name;
 
     Keys() {
-        auto rest = kKeys;
-        while (!rest.empty()) {
-            const auto end = rest.find('\n');
-            auto line = rest.substr(0, end);
-            rest.remove_prefix(end == std::string_view::npos ? rest.size() : end + 1);
-            if (line.empty()) continue;
+        for (auto line : words_of(kKeys, "\n")) {
             ServerKey key;
-            auto fate = take_word(line);
+            auto fate = take_until(line, " ");
             key.until_311 = fate.ends_with('3');
             key.since_41 = fate.ends_with('+');
             if (key.until_311 || key.since_41) fate.remove_suffix(1);
             key.fate = enumerator_of<KeyFate>(fate);
-            key.name = take_word(line);
-            const auto new_name = take_word(line);
+            key.name = take_until(line, " ");
+            const auto new_name = take_until(line, " ");
             if (new_name != "-") key.new_name = new_name;
-            key.unit = enumerator_of<Unit>(take_word(line));
+            key.unit = enumerator_of<Unit>(take_until(line, " "));
             key.why = line;
             all.push_back(std::move(key));
         }
@@ -581,17 +569,8 @@ std::vector<std::string> cassandra_key_names() {
 }
 
 bool is_scylla_only_key(std::string_view name) {
-    static const auto names = [] {
-        std::set<std::string, std::less<>> out;
-        auto rest = kScyllaOnly;
-        while (!rest.empty()) {
-            const auto end = std::min(rest.find_first_of(" \n"), rest.size());
-            if (end > 0) out.emplace(rest.substr(0, end));
-            rest.remove_prefix(std::min(end + 1, rest.size()));
-        }
-        return out;
-    }();
-    return names.contains(name);
+    static const auto names = words_of(kScyllaOnly, " \n");
+    return std::ranges::find(names, name) != names.end();
 }
 
 std::optional<std::int64_t> to_plain_unit(std::string_view text, Unit unit) {

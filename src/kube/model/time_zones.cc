@@ -4,6 +4,7 @@
 
 #include "kube/model/schedule.h"
 #include "kube/yaml/diagnostics.h"
+#include "kube/yaml/text.h"
 
 namespace penumbra::kube {
 
@@ -98,13 +99,8 @@ US/Hawaii US/Indiana-Starke US/Michigan US/Mountain US/Pacific US/Samoa UTC Univ
 
 const std::vector<std::string>& names() {
     static const auto list = [] {
-        std::vector<std::string> out;
-        auto rest = kNames;
-        while (!rest.empty()) {
-            const auto end = std::min(rest.find_first_of(" \n"), rest.size());
-            if (end > 0) out.emplace_back(rest.substr(0, end));
-            rest.remove_prefix(std::min(end + 1, rest.size()));
-        }
+        const auto words = words_of(kNames, " \n");
+        std::vector<std::string> out(words.begin(), words.end());
         std::sort(out.begin(), out.end());
         return out;
     }();

@@ -7,50 +7,35 @@
 #include <fmt/format.h>
 
 #include "kube/yaml/quantity.h"
+#include "kube/yaml/text.h"
 
 namespace penumbra::kube {
 
 namespace {
 
-template <class F>
-void for_each_line(std::string_view text, F&& visit) {
-    while (!text.empty()) {
-        const auto end = std::min(text.find('\n'), text.size());
-        auto line = text.substr(0, end);
-        if (line.ends_with('\r')) line.remove_suffix(1);
-        visit(line);
-        text.remove_prefix(std::min(end + 1, text.size()));
-    }
-}
-
-std::string_view trim(std::string_view text) {
-    while (!text.empty() && (text.front() == ' ' || text.front() == '\t')) text.remove_prefix(1);
-    while (!text.empty() && (text.back() == ' ' || text.back() == '\t')) text.remove_suffix(1);
-    return text;
-}
-
 /// Sums per kind of request of one scrape: "read", "write", "all", "shadow".
 std::map<std::string, double> counters_of(const std::string& text) {
     std::map<std::string, double> sums;
-    for_each_line(text, [&](std::string_view line) {
-        if (line.empty() || line.front() == '#') return;
+    for (std::string_view lines = text; !lines.empty();) {
+        const auto line = take_line(lines);
+        if (line.empty() || line.front() == '#') continue;
         const auto name_end = std::min(line.find_first_of("{ "), line.size());
         const auto name = line.substr(0, name_end);
-        if (name != "penumbra_requests_total" && name != "penumbra_shadow_writes_total") return;
+        if (name != "penumbra_requests_total" && name != "penumbra_shadow_writes_total") continue;
         std::string_view labels;
         auto rest = line.substr(name_end);
         if (rest.starts_with('{')) {
             const auto close = rest.find('}');
-            if (close == std::string_view::npos) return;
+            if (close == std::string_view::npos) continue;
             labels = rest.substr(1, close - 1);
             rest.remove_prefix(close + 1);
         }
         rest = trim(rest);
         const auto value = parse_amount(rest.substr(0, rest.find(' ')));
-        if (!value || !std::isfinite(*value)) return;
+        if (!value || !std::isfinite(*value)) continue;
         if (name == "penumbra_shadow_writes_total") {
             sums["shadow"] += *value;
-            return;
+            continue;
         }
         std::string kind = "all";
         for (const std::string_view word : {"select", "read"}) {
@@ -60,7 +45,7 @@ std::map<std::string, double> counters_of(const std::string& text) {
             if (labels.find(fmt::format("\"{}\"", word)) != std::string_view::npos) kind = "write";
         }
         sums[kind] += *value;
-    });
+    }
     return sums;
 }
 
@@ -107,23 +92,22 @@ Result<NodetoolLoad> load_from_nodetool(const std::vector<std::string>& texts) {
     for (const auto& text : texts) {
         double uptime = 0, reads = 0, writes = 0, space = 0;
         bool system = false, has_stats = false;
-        for_each_line(text, [&](std::string_view line) {
+        for (std::string_view lines = text; !lines.empty();) {
+            const auto line = take_line(lines);
             const auto whole = trim(line);
             if (whole.size() > 2 && (whole[0] == 'U' || whole[0] == 'D') &&
                 std::string_view("NLJM").find(whole[1]) != std::string_view::npos && whole[2] == ' ') {
                 // UN  10.0.0.1  1.2 TiB  256  ...
                 auto rest = trim(whole.substr(2));
-                const auto address_end = std::min(rest.find(' '), rest.size());
-                const std::string address(rest.substr(0, address_end));
-                rest = trim(rest.substr(address_end));
-                const auto number_end = std::min(rest.find(' '), rest.size());
-                const auto unit = trim(rest.substr(number_end)).substr(0, 3);
-                const auto value = parse_amount(fmt::format("{}{}", rest.substr(0, number_end), trim(unit)));
+                const std::string address(take_until(rest, " "));
+                rest = trim(rest);
+                const auto amount = take_until(rest, " ");
+                const auto value = parse_amount(fmt::format("{}{}", amount, trim(trim(rest).substr(0, 3))));
                 if (value && status_nodes.insert(address).second) status_load += *value;
-                return;
+                continue;
             }
             const auto colon = whole.find(':');
-            if (colon == std::string_view::npos) return;
+            if (colon == std::string_view::npos) continue;
             const auto name = trim(whole.substr(0, colon));
             const auto value = trim(whole.substr(colon + 1));
             if (name == "Keyspace") {
@@ -141,7 +125,7 @@ Result<NodetoolLoad> load_from_nodetool(const std::vector<std::string>& texts) {
             } else if (!system && name == "Space used (live)") {
                 space += parse_amount(value).value_or(0);
             }
-        });
+        }
         if (has_stats) {
             if (uptime <= 0)
                 return fail(Errc::invalid_argument,

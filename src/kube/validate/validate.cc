@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cctype>
 #include <map>
+#include <ranges>
 #include <set>
 
 #include <fmt/format.h>
@@ -129,12 +130,8 @@ bool is_dns_label(std::string_view text) {
 
 bool is_dns_subdomain(std::string_view text) {
     if (text.empty() || text.size() > 253) return false;
-    while (true) {
-        const auto dot = std::min(text.find('.'), text.size());
-        if (!is_dns_label(text.substr(0, dot))) return false;
-        if (dot == text.size()) return true;
-        text.remove_prefix(dot + 1);
-    }
+    return std::ranges::all_of(std::views::split(text, '.'),
+                               [](auto label) { return is_dns_label({label.begin(), label.end()}); });
 }
 
 std::string to_dns_label(std::string_view text) {

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "base/enum_names.h"
+#include "base/typed_text.h"
 
 namespace penumbra::kube {
 
@@ -27,17 +28,6 @@ std::size_t distance(std::string_view a, std::string_view b) {
         last.swap(now);
     }
     return last[b.size()];
-}
-
-std::string_view line_of(std::string_view source, int line) {
-    for (int at = 1; at < line; ++at) {
-        const auto end = source.find('\n');
-        if (end == std::string_view::npos) return {};
-        source.remove_prefix(end + 1);
-    }
-    auto text = source.substr(0, source.find('\n'));
-    if (text.ends_with('\r')) text.remove_suffix(1);
-    return text;
 }
 
 }  // namespace
@@ -90,6 +80,7 @@ std::string Diagnostics::render(std::string_view source) const {
         out += fmt::format("{}: {}{}{}\n", to_string(d->severity), d->path, d->path.empty() ? "" : ": ", d->message);
         if (d->mark.line > 0) {
             auto line = line_of(source, d->mark.line);
+            if (line.ends_with('\r')) line.remove_suffix(1);
             constexpr std::size_t kWidth = 160;
             if (!line.empty() && line.size() <= kWidth) {
                 const auto column =

@@ -7,6 +7,8 @@
 
 #include <fmt/format.h>
 
+#include "kube/yaml/text.h"
+
 namespace penumbra::kube {
 
 namespace {
@@ -206,10 +208,8 @@ std::optional<std::int64_t> Node::as_integer() const {
     if (digits.starts_with("0x")) base = 16;
     if (digits.starts_with("0o")) base = 8;
     if (base != 10) digits.remove_prefix(2);
-    std::int64_t value = 0;
-    const auto result = std::from_chars(digits.data(), digits.data() + digits.size(), value, base);
-    if (result.ec != std::errc() || result.ptr != digits.data() + digits.size()) return std::nullopt;
-    return negative ? -value : value;
+    const auto value = parse_number<std::int64_t>(digits, base);
+    return value && negative ? -*value : value;
 }
 
 std::optional<double> Node::as_number() const {
@@ -218,10 +218,7 @@ std::optional<double> Node::as_number() const {
     if (const auto integer = as_integer()) return static_cast<double>(*integer);
     std::string_view digits = text;
     if (digits.starts_with('+')) digits.remove_prefix(1);
-    double value = 0;
-    const auto result = std::from_chars(digits.data(), digits.data() + digits.size(), value);
-    if (result.ec != std::errc() || result.ptr != digits.data() + digits.size()) return std::nullopt;
-    return value;
+    return parse_number<double>(digits);
 }
 
 std::optional<bool> Node::as_boolean() const {

@@ -1,12 +1,13 @@
 #include "kube/yaml/quantity.h"
 
 #include <array>
-#include <charconv>
 #include <cmath>
 #include <limits>
 #include <utility>
 
 #include <fmt/format.h>
+
+#include "kube/yaml/text.h"
 
 namespace penumbra::kube {
 
@@ -52,10 +53,7 @@ bool number_shape(std::string_view text) {
 
 std::optional<double> to_double(std::string_view text) {
     if (text.starts_with('+')) text.remove_prefix(1);
-    double value = 0;
-    const auto result = std::from_chars(text.data(), text.data() + text.size(), value);
-    if (result.ec != std::errc() || result.ptr != text.data() + text.size()) return std::nullopt;
-    return value;
+    return parse_number<double>(text);
 }
 
 }  // namespace
@@ -72,11 +70,9 @@ std::optional<Quantity> Quantity::parse(std::string_view text) {
         if (tail == suffix.text) factor = suffix.factor;
     }
     if (!factor && (tail.starts_with('e') || tail.starts_with('E')) && tail.size() > 1 && tail.size() < 5) {
-        int exponent = 0;
         auto power = tail.substr(1);
         if (power.starts_with('+')) power.remove_prefix(1);
-        const auto result = std::from_chars(power.data(), power.data() + power.size(), exponent);
-        if (result.ec == std::errc() && result.ptr == power.data() + power.size()) factor = std::pow(10.0, exponent);
+        if (const auto exponent = parse_number<int>(power)) factor = std::pow(10.0, *exponent);
     }
     const auto number = to_double(digits);
     if (!factor || !number) return std::nullopt;

@@ -11,6 +11,7 @@
 #include <yaml-cpp/parser.h>
 
 #include "base/typed_text.h"
+#include "kube/yaml/text.h"
 #include "kube/yaml/yaml.h"
 
 namespace penumbra::kube {
@@ -224,10 +225,7 @@ std::vector<Comment> find_comments(std::string_view source) {
     int number = 0;
     while (!source.empty()) {
         ++number;
-        const auto end = source.find('\n');
-        auto line = source.substr(0, end);
-        source.remove_prefix(end == std::string_view::npos ? source.size() : end + 1);
-        if (line.ends_with('\r')) line.remove_suffix(1);
+        const auto line = take_line(source);
         const auto first = line.find_first_not_of(" \t");
         if (first == std::string_view::npos) continue;
         if (block_indent >= 0) {

@@ -1,5 +1,6 @@
 #include <fmt/format.h>
 
+#include "kube/yaml/text.h"
 #include "kube/yaml/yaml.h"
 
 namespace penumbra::kube {
@@ -138,14 +139,11 @@ class Writer {
             out += space + value.text + tail;
         } else if (fits_block(value.text)) {
             out += space + (value.text.ends_with('\n') ? "|" : "|-") + tail;
-            std::string_view rest = value.text;
-            while (!rest.empty()) {
-                const auto end = rest.find('\n');
-                const auto line = rest.substr(0, end);
+            for (std::string_view rest = value.text; !rest.empty();) {
+                const auto line = take_until(rest, "\n");
                 if (!line.empty()) pad(indent + 2);
                 out += line;
                 out += '\n';
-                rest.remove_prefix(end == std::string_view::npos ? rest.size() : end + 1);
             }
         } else {
             out += space + text_scalar(value.text) + tail;
