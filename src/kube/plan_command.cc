@@ -270,9 +270,8 @@ class Collector {
                 }
                 if (manifest.is_scylla()) {
                     std::int64_t members = 0;
-                    const Node* racks = root.at("spec.datacenter.racks");
-                    for (const auto& rack : racks ? racks->items : std::vector<Node>{})
-                        members += rack.find("members") ? rack.find("members")->as_integer().value_or(0) : 0;
+                    for (const auto& rack : items_at(root, "spec.datacenter.racks"))
+                        members += integer_at(rack, "members").value_or(0);
                     target_file_ = shown + ", members of its racks";
                     if (const Node* size = root.at("spec.size"); members == 0 && size)
                         members = size->as_integer().value_or(0),

@@ -47,7 +47,7 @@ std::string cass_operator_name(std::string_view cluster_name) {
 std::vector<RoleUser> users_of(const std::string& authenticator, Mapper& map) {
     std::vector<RoleUser> users;
     const Node* list = map.at("spec.users");
-    const std::size_t listed = list ? list->items.size() : 0;
+    const auto listed = map.items("spec.users").size();
     if (const auto secret = map.text("spec.superuserSecretName"); !secret.empty()) {
         users.push_back({secret, true, false});
         map.changed("spec.superuserSecretName", "Job env", secret,

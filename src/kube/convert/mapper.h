@@ -17,10 +17,8 @@ class Mapper {
 
     const Node* at(std::string_view path) const { return source_.at(path); }
     std::string text(std::string_view path) const { return text_at(source_, path); }
-    bool is_true(std::string_view path) const {
-        const Node* node = at(path);
-        return node && node->as_boolean().value_or(false);
-    }
+    bool is_true(std::string_view path) const { return is_true_at(source_, path); }
+    std::span<const Node> items(std::string_view path) const { return items_at(source_, path); }
 
     /// Whether a field, or something above it, has an entry already.
     bool accounted_for(std::string_view path) const { return report_.covers(path); }

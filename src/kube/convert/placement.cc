@@ -42,25 +42,14 @@ std::string_view current_key(std::string_view key) {
     return key;
 }
 
-void append(Node& to, const Node* from) {
-    if (!from || !from->is_list()) return;
-    for (const auto& item : from->items) {
-        if (std::none_of(to.items.begin(), to.items.end(), [&](const Node& there) { return there.same(item); }))
-            to.push(item);
-    }
-}
-
 /// Whether a worker that meets every `In` of `term` for this key can meet `expression` too.
 bool can_both_hold(const Node& term, const Node& expression) {
     const auto how = text_at(expression, "operator");
-    const Node* wanted = expression.find("values");
-    const Node* ours = term.find("matchExpressions");
-    for (const auto& there : ours ? ours->items : std::vector<Node>{}) {
+    const auto listed = [&](const Node& value) {
+        return std::ranges::count(items_at(expression, "values"), value.text, &Node::text) > 0;
+    };
+    for (const auto& there : items_at(term, "matchExpressions")) {
         if (text_at(there, "key") != text_at(expression, "key") || text_at(there, "operator") != "In") continue;
-        const auto listed = [&](const Node& value) {
-            return wanted && std::any_of(wanted->items.begin(), wanted->items.end(),
-                                         [&](const Node& one) { return one.text == value.text; });
-        };
         const Node* values = there.find("values");
         if (!values) continue;
         const bool fits = std::any_of(values->items.begin(), values->items.end(), [&](const Node& value) {
@@ -115,49 +104,43 @@ void merge_affinity(Node& placement, const std::vector<Node>& requirements) {
 
 std::vector<std::string> merge_source_affinity(Node& placement, const Node& affinity) {
     std::vector<std::string> left_out;
-    const Node* terms = affinity.at(fmt::format("nodeAffinity.{}.nodeSelectorTerms", kRequired));
-    if (terms && terms->is_list() && !terms->empty()) {
+    const auto terms = items_at(affinity, fmt::format("nodeAffinity.{}.nodeSelectorTerms", kRequired));
+    if (!terms.empty()) {
         const Node ours = placement["nodeAffinity"][kRequired]["nodeSelectorTerms"];
         Node whole = Node::list(), reduced = Node::list();  // alternatives that hold as written, and those that do not
         for (const auto& our_term : ours.items) {
-            for (const auto& term : terms->items) {
+            for (const auto& term : terms) {
                 Node both = our_term;
                 bool contradicts = false;
-                const Node* expressions = term.find("matchExpressions");
-                for (const auto& expression : expressions ? expressions->items : std::vector<Node>{}) {
+                for (const auto& expression : items_at(term, "matchExpressions")) {
                     const auto key = text_at(expression, "key");
                     const bool clash = !can_both_hold(our_term, expression);
                     contradicts = contradicts || clash;
                     if (!clash && !names_a_worker(key)) {
-                        Node alone = Node::list();
-                        alone.push(expression);
-                        append(both["matchExpressions"], &alone);
+                        both["matchExpressions"].push_once(expression);
                     } else if (std::find(left_out.begin(), left_out.end(), key) == left_out.end()) {
                         left_out.push_back(key);
                     }
                 }
                 if (term.find("matchFields")) left_out.push_back("matchFields");  // a worker by its name
-                Node alternative = Node::list();
-                alternative.push(std::move(both));
-                append(contradicts ? reduced : whole, &alternative);
+                (contradicts ? reduced : whole).push_once(both);
             }
         }
         placement["nodeAffinity"][kRequired].set("nodeSelectorTerms", whole.empty() ? std::move(reduced) : whole);
     }
-    if (const Node* preferred = affinity.at(fmt::format("nodeAffinity.{}", kPreferred)))
-        append(placement["nodeAffinity"][kPreferred], preferred);
+    if (const Node* preferred = affinity.at(fmt::format("nodeAffinity.{}", kPreferred))) {
+        Node& ours = placement["nodeAffinity"][kPreferred];
+        for (const auto& term : preferred->items) ours.push_once(term);
+    }
     for (const auto* kind : {"podAffinity", "podAntiAffinity"}) {
         for (const auto how : {kRequired, kPreferred}) {
-            const Node* list = affinity.at(fmt::format("{}.{}", kind, how));
-            Node kept = Node::list();
-            for (const auto& rule : list ? list->items : std::vector<Node>{}) {
+            for (const auto& rule : items_at(affinity, fmt::format("{}.{}", kind, how))) {
                 if (!is_about_cassandra(rule)) {
-                    kept.push(rule);
+                    placement[kind][how].push_once(rule);
                 } else if (std::find(left_out.begin(), left_out.end(), kCassandrasPods) == left_out.end()) {
                     left_out.emplace_back(kCassandrasPods);
                 }
             }
-            if (!kept.empty()) append(placement[kind][how], &kept);
         }
     }
     return left_out;

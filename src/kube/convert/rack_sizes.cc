@@ -14,8 +14,7 @@ constexpr std::string_view kOperatorExample =
 /// as cass-operator has it.
 std::string resources_path(const Mapper& map) {
     const std::string containers = "spec.podTemplateSpec.spec.containers";
-    const Node* list = map.at(containers);
-    for (std::size_t i = 0; list && i < list->items.size(); ++i) {
+    for (std::size_t i = 0; i < map.items(containers).size(); ++i) {
         const auto path = join_path(containers, i);
         const Node* resources = map.at(path + ".resources");
         if (map.text(path + ".name") == "cassandra" && resources && !resources->empty()) return path + ".resources";
@@ -44,10 +43,8 @@ std::optional<Amount> requested(const Mapper& map, const std::string& resources,
 /// A volume that holds data of Cassandra's beside the main one, and not its commit log or logs.
 bool holds_data(const Mapper& map, const std::string& volume) {
     const auto mount = map.text(volume + ".mountPath");
-    if (const Node* directories = map.at("spec.config.cassandra-yaml.data_file_directories")) {
-        for (const auto& directory : directories->items) {
-            if (directory.text.starts_with(mount)) return true;
-        }
+    for (const auto& directory : map.items("spec.config.cassandra-yaml.data_file_directories")) {
+        if (directory.text.starts_with(mount)) return true;
     }
     return mount.find("data") != std::string::npos;
 }
@@ -125,7 +122,7 @@ Node rack_storage(const ConvertOptions& options, std::int64_t nodes_before, std:
     auto capacity = requested_size ? requested_size->text : std::string("1500Gi");
     double before = bytes_of(capacity);
     const std::string volumes = "spec.storageConfig.additionalVolumes";
-    for (std::size_t i = 0; map.at(volumes) && i < map.at(volumes)->items.size(); ++i) {
+    for (std::size_t i = 0; i < map.items(volumes).size(); ++i) {
         const auto path = join_path(volumes, i);
         const auto size = amount(map, path + ".pvcSpec.resources.requests.storage");
         if (!size || !holds_data(map, path)) continue;

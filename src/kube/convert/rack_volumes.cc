@@ -35,12 +35,11 @@ void add(Node& extra, const std::string& name, const Node& source, std::vector<N
 }
 
 void of_storage_config(Mapper& map, Node& extra) {
-    const Node* volumes = map.at("spec.storageConfig.additionalVolumes");
-    if (!volumes || !volumes->is_list()) return;
-    for (std::size_t i = 0; i < volumes->items.size(); ++i) {
+    const auto volumes = map.items("spec.storageConfig.additionalVolumes");
+    for (std::size_t i = 0; i < volumes.size(); ++i) {
         const auto path = join_path("spec.storageConfig.additionalVolumes", i);
         const auto mount = map.text(path + ".mountPath");
-        const Node* source = volumes->items[i].find("volumeSource");
+        const Node* source = volumes[i].find("volumeSource");
         if (!source) {
             if (map.accounted_for(path)) continue;  // its size went into the rack's claim
             if (mount.find("commitlog") != std::string::npos) {
@@ -75,12 +74,9 @@ void of_storage_config(Mapper& map, Node& extra) {
 /// How Cassandra's container mounts a volume of the pod's template.
 std::vector<Node> mounts_of(const Mapper& map, const std::string& volume) {
     std::vector<Node> found;
-    const Node* containers = map.at("spec.podTemplateSpec.spec.containers");
-    for (const auto& container : containers ? containers->items : std::vector<Node>{}) {
-        const Node* name = container.find("name");
-        const Node* mounts = container.find("volumeMounts");
-        if (!name || name->text != "cassandra" || !mounts) continue;
-        for (const auto& mount : mounts->items) {
+    for (const auto& container : map.items("spec.podTemplateSpec.spec.containers")) {
+        if (text_at(container, "name") != "cassandra") continue;
+        for (const auto& mount : items_at(container, "volumeMounts")) {
             const Node* which = mount.find("name");
             if (which && which->text == volume && mount.find("mountPath")) found.push_back(mount);
         }
@@ -93,17 +89,17 @@ std::vector<Node> mounts_of(const Mapper& map, const std::string& volume) {
 Node rack_volumes(Mapper& map) {
     Node extra = Node::map();
     of_storage_config(map, extra);
-    const Node* volumes = map.at("spec.podTemplateSpec.spec.volumes");
-    for (std::size_t i = 0; volumes && i < volumes->items.size(); ++i) {
+    const auto volumes = map.items("spec.podTemplateSpec.spec.volumes");
+    for (std::size_t i = 0; i < volumes.size(); ++i) {
         const auto path = join_path("spec.podTemplateSpec.spec.volumes", i);
         const auto name = map.text(path + ".name");
         auto mounts = mounts_of(map, name);
-        if (is_operators_volume(volumes->items[i])) {
+        if (is_operators_volume(volumes[i])) {
             map.dropped(path, "used only by K8ssandra components, which do not run with ScyllaDB");
         } else if (mounts.empty()) {
             map.dropped(path, "nothing mounts it: the containers that used it are not converted");
         } else {
-            add(extra, name, volumes->items[i], std::move(mounts));
+            add(extra, name, volumes[i], std::move(mounts));
             map.mapped(path, std::string(kVolumes), "the same volume");
         }
     }

@@ -1,5 +1,6 @@
 #include "kube/convert/scylla_config.h"
 
+#include <algorithm>
 #include <array>
 
 #include "kube/model/server_yaml.h"
@@ -12,10 +13,7 @@ namespace {
 constexpr std::string_view kTarget = "ConfigMap scylla.yaml ";
 
 bool is_any_of(std::string_view text, std::initializer_list<std::string_view> names) {
-    for (const auto name : names) {
-        if (text == name) return true;
-    }
-    return false;
+    return std::ranges::find(names, text) != names.end();
 }
 
 /// The class that a key names: alone, or from Cassandra 5.0 on as `class_name` beside its parameters; with its package
@@ -115,8 +113,7 @@ Node convert_encryption(const Node& options, const std::string& path, std::strin
         }
     }
     const Node* between = out.find("internode_encryption");
-    const Node* enabled = out.find("enabled");
-    const bool on = between ? between->text != "none" : enabled && enabled->as_boolean().value_or(false);
+    const bool on = between ? between->text != "none" : is_true_at(out, "enabled");
     if (on && !out.find("certificate")) {
         // K8ssandra mounts the key stores itself and names none here.
         out.set("certificate", Node::string("/etc/scylla/certs/tls.crt"));

@@ -51,6 +51,7 @@ class ToCassandra {
 
   private:
     Node& spec() { return dc_["spec"]; }
+    std::span<const Node> source_racks() const { return map_.items("spec.datacenter.racks"); }
 
     void metadata() {
         map_.changed("apiVersion", "CassandraDatacenter apiVersion", std::string(kCassandraApi),
@@ -125,11 +126,7 @@ class ToCassandra {
     /// A datacenter has one node at least, and as many as a 32-bit number holds.
     Status count_nodes() const {
         std::int64_t nodes = 0;
-        const Node* list = root_.at("spec.datacenter.racks");
-        for (const auto& rack : list ? list->items : std::vector<Node>{}) {
-            const Node* members = rack.find("members");
-            nodes += members ? members->as_integer().value_or(0) : 0;
-        }
+        for (const auto& rack : source_racks()) nodes += integer_at(rack, "members").value_or(0);
         if (nodes >= 1 && nodes <= std::numeric_limits<std::int32_t>::max()) return ok();
         return fail(Errc::unsupported,
                     fmt::format("{} has {} nodes in its racks, but a CassandraDatacenter requires from 1 to 2147483647",
@@ -137,7 +134,6 @@ class ToCassandra {
     }
 
     void racks() {
-        const Node* list = root_.at("spec.datacenter.racks");
         std::int64_t size = 0;
         std::set<std::int64_t> members;
         Node racks = Node::list();  // a value: what else goes into the spec meanwhile moves its fields
@@ -146,8 +142,8 @@ class ToCassandra {
         bool anti_affinity = true, same_tolerations = true;
         const Node* first_tolerations = nullptr;
         std::set<std::string> names;
-        for (std::size_t i = 0; list && i < list->items.size(); ++i) {
-            const Node& source = list->items[i];
+        for (std::size_t i = 0; i < source_racks().size(); ++i) {
+            const Node& source = source_racks()[i];
             const auto path = join_path("spec.datacenter.racks", i);
             Node& rack = racks.push(Node::map());
             const auto name = map_.text(path + ".name");
@@ -161,7 +157,7 @@ class ToCassandra {
                 map_.changed(path + ".name", "CassandraDatacenter spec.racks[].name", new_name,
                              "cass-operator requires at least two characters. Replica placement does not change");
             }
-            const auto count = map_.at(path + ".members") ? map_.at(path + ".members")->as_integer().value_or(0) : 0;
+            const auto count = integer_at(source, "members").value_or(0);
             size += count;
             members.insert(count);
             rack_placement(source, path, rack, anti_affinity);
@@ -210,7 +206,7 @@ class ToCassandra {
         spec().set("racks", std::move(racks));
         const auto nodes = options_.replicas.value_or(size);
         spec().set("size", Node::integer(nodes));
-        for (std::size_t i = 0; list && i < list->items.size(); ++i) {
+        for (std::size_t i = 0; i < source_racks().size(); ++i) {
             const auto path = join_path("spec.datacenter.racks", i) + ".members";
             if (!map_.at(path)) continue;
             if (options_.replicas) {
@@ -257,8 +253,7 @@ class ToCassandra {
                 bool plain = terms->items.size() == 1 && !terms->items[0].find("matchFields");
                 Node labels = Node::map();
                 if (plain) {
-                    const Node* expressions = terms->items[0].find("matchExpressions");
-                    for (const auto& expression : expressions ? expressions->items : std::vector<Node>{}) {
+                    for (const auto& expression : items_at(terms->items[0], "matchExpressions")) {
                         const Node* key = expression.find("key");
                         const Node* how = expression.find("operator");
                         const Node* values = expression.find("values");
@@ -281,13 +276,11 @@ class ToCassandra {
                     map_.mapped(from, "CassandraDatacenter spec.racks[].affinity", "the same rule");
                 }
             }
-            if (const Node* node = placement->find("nodeAffinity"); node && node->is_map()) {
-                for (const auto& entry : node->entries) {
-                    if (entry.key == kRequired) continue;
-                    affinity["nodeAffinity"].set(entry.key, entry.value);
-                    map_.mapped(fmt::format("{}.nodeAffinity.{}", below, entry.key),
-                                "CassandraDatacenter spec.racks[].affinity", "the same rule");
-                }
+            for (const auto& entry : entries_at(*placement, "nodeAffinity")) {
+                if (entry.key == kRequired) continue;
+                affinity["nodeAffinity"].set(entry.key, entry.value);
+                map_.mapped(fmt::format("{}.nodeAffinity.{}", below, entry.key),
+                            "CassandraDatacenter spec.racks[].affinity", "the same rule");
             }
             if (const Node* node = placement->find("podAffinity")) {
                 affinity.set("podAffinity", *node);
@@ -298,8 +291,7 @@ class ToCassandra {
                 for (const auto& entry : node->entries) {
                     Node rest = Node::list();
                     for (const auto& term : entry.value.items) {
-                        const Node* topology = term.find("topologyKey");
-                        if (entry.key == kRequired && topology && topology->text == kHostnameLabel) {
+                        if (entry.key == kRequired && text_at(term, "topologyKey") == kHostnameLabel) {
                             apart = true;
                         } else {
                             rest.push(term);
@@ -371,8 +363,6 @@ class ToCassandra {
     }
 
     void rack_volumes(const Node& source, const std::string& path, bool first) {
-        const Node* volumes = source.find("volumes");
-        const Node* mounts = source.find("volumeMounts");
         for (const auto* field : {"volumes", "volumeMounts"}) {
             if (!source.find(field)) continue;
             if (first) {
@@ -386,9 +376,9 @@ class ToCassandra {
             }
         }
         if (!first) return;
-        for (const auto& volume : volumes ? volumes->items : std::vector<Node>{}) {
+        for (const auto& volume : items_at(source, "volumes")) {
             const Node* name = volume.find("name");
-            for (const auto& mount : mounts ? mounts->items : std::vector<Node>{}) {
+            for (const auto& mount : items_at(source, "volumeMounts")) {
                 const Node* which = mount.find("name");
                 const Node* where = mount.find("mountPath");
                 if (!name || !which || !where || which->text != name->text) continue;
@@ -419,8 +409,7 @@ class ToCassandra {
             claim.comments.push_back(
                 "decision: without a storageClassName the default class is used. Set one with --storage-class");
         }
-        const Node* list = root_.at("spec.datacenter.racks");
-        for (std::size_t i = 0; list && i < list->items.size(); ++i) {
+        for (std::size_t i = 0; i < source_racks().size(); ++i) {
             const auto path = join_path("spec.datacenter.racks", i) + ".storage.storageClassName";
             if (!map_.at(path)) continue;
             if (local && options_.storage_class.empty()) {

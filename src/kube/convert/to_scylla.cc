@@ -58,11 +58,10 @@ class ToScylla {
 
     /// The racks of the source, or those that --racks names, and what all of them may be called.
     void find_racks() {
-        if (const Node* list = root_.at("spec.racks"); list && list->is_list() && options_.racks.empty()) {
-            for (std::size_t i = 0; i < list->items.size(); ++i) {
-                const Node* name = list->items[i].find("name");
-                racks_.push_back({name ? name->text : "rack", &list->items[i], join_path("spec.racks", i), {}});
-            }
+        const auto listed = options_.racks.empty() ? map_.items("spec.racks") : std::span<const Node>();
+        for (std::size_t i = 0; i < listed.size(); ++i) {
+            const Node* name = listed[i].find("name");
+            racks_.push_back({name ? name->text : "rack", &listed[i], join_path("spec.racks", i), {}});
         }
         for (const auto& text : options_.racks) {
             const auto [name, zone] = split_rack(text);
@@ -330,11 +329,7 @@ class ToScylla {
         for (const auto* path : {"spec.tolerations", "spec.podTemplateSpec.spec.tolerations"}) {
             const Node* list = root_.at(path);
             if (!list || !list->is_list()) continue;
-            for (const auto& item : list->items) {
-                if (std::none_of(tolerations.items.begin(), tolerations.items.end(),
-                                 [&](const Node& t) { return t.same(item); }))
-                    tolerations.push(item);
-            }
+            for (const auto& item : list->items) tolerations.push_once(item);
             if (!result_.report.covers(path))
                 map_.mapped(path, target + ".tolerations", "the same for every rack");
         }
@@ -364,7 +359,7 @@ class ToScylla {
         if (!options_.racks.empty() && root_.at("spec.racks"))
             map_.changed("spec.racks", std::string(kRacks), fmt::format("{}", fmt::join(options_.racks, ", ")),
                          "replaced by --racks");
-        const auto size = root_.at("spec.size") ? root_.at("spec.size")->as_integer().value_or(1) : 1;
+        const auto size = integer_at(root_, "spec.size").value_or(1);
         const auto nodes = options_.replicas.value_or(size);
         const auto members = spread(nodes, racks.size());
         const auto members_text = fmt::format("{}", fmt::join(members, " + "));
@@ -488,8 +483,7 @@ class ToScylla {
             }
             for (const auto& [from, to] :
                  {std::pair{"additionalLabels", "labels"}, {"additionalAnnotations", "annotations"}}) {
-                const Node* entries = service_config->find(from);
-                for (const auto& entry : entries ? entries->entries : std::vector<Node::Entry>{}) {
+                for (const auto& entry : entries_at(*service_config, from)) {
                     if (!belongs_to_another_operator(entry.key)) expose["nodeService"][to].set(entry.key, entry.value);
                 }
             }
@@ -564,21 +558,17 @@ class ToScylla {
             }
             if (list->empty()) map_.dropped(pod + field, "empty");
         }
-        if (const Node* rest = root_.at("spec.podTemplateSpec.spec"); rest && rest->is_map()) {
-            for (const auto& entry : rest->entries) {
-                const auto path = join_path("spec.podTemplateSpec.spec", entry.key);
-                if (!result_.report.covers(path) && entry.key != "affinity" && entry.key != "volumes" &&
-                    entry.key != "tolerations" && !entry.key.ends_with("ontainers")) {
-                    map_.dropped(path, "scylla-operator generates the pod spec and has no field for this");
-                }
+        for (const auto& entry : entries_at(root_, "spec.podTemplateSpec.spec")) {
+            const auto path = join_path("spec.podTemplateSpec.spec", entry.key);
+            if (!result_.report.covers(path) && entry.key != "affinity" && entry.key != "volumes" &&
+                entry.key != "tolerations" && !entry.key.ends_with("ontainers")) {
+                map_.dropped(path, "scylla-operator generates the pod spec and has no field for this");
             }
         }
-        if (const Node* metadata = root_.at("spec.podTemplateSpec.metadata"); metadata && metadata->is_map()) {
-            for (const auto& entry : metadata->entries) {
-                if (entry.key != "labels" && entry.key != "annotations")
-                    map_.dropped(join_path("spec.podTemplateSpec.metadata", entry.key),
-                                 "scylla-operator names its pods itself");
-            }
+        for (const auto& entry : entries_at(root_, "spec.podTemplateSpec.metadata")) {
+            if (entry.key != "labels" && entry.key != "annotations")
+                map_.dropped(join_path("spec.podTemplateSpec.metadata", entry.key),
+                             "scylla-operator names its pods itself");
         }
         if (const Node* seconds = root_.at("spec.minReadySeconds")) {
             spec().set("minReadySeconds", *seconds);
@@ -663,12 +653,9 @@ class ToScylla {
     }
 
     void roles() {
-        const auto authenticator = [&] {
-            const Node* found = scylla_yaml_.find("authenticator");
-            return found ? found->text : std::string();
-        };
-        users_ = users_of(authenticator(), map_);
-        const bool open = authenticator().empty() || authenticator() == "AllowAllAuthenticator";
+        const auto authenticator = text_at(scylla_yaml_, "authenticator");
+        users_ = users_of(authenticator, map_);
+        const bool open = authenticator.empty() || authenticator == "AllowAllAuthenticator";
         if (!users_.empty() && open) {
             scylla_yaml_.set("authenticator", Node::string("PasswordAuthenticator"));
             scylla_yaml_.set("authorizer", Node::string("CassandraAuthorizer"));

@@ -67,15 +67,13 @@ void keep_lost_comments(const Document& source, Conversion& conversion, std::str
     std::set<std::string> there;
     for (const auto& [path, text] : kept) there.insert(text);
     for (auto& object : conversion.objects) {
-        const Node* kind = object.find("kind");
-        if (!kind || kind->text != cluster_kind) continue;
+        if (text_at(object, "kind") != cluster_kind) continue;
         for (const auto& [path, text] : comments) {
             if (text.empty() || there.contains(text)) continue;
             // Settings in a ConfigMap carry their comments inside a text.
             const bool inside =
                 std::any_of(conversion.objects.begin(), conversion.objects.end(), [&](const Node& other) {
-                    const Node* data = other.at("data.\"scylla.yaml\"");
-                    return data && data->text.find("# " + text) != std::string::npos;
+                    return text_at(other, "data.\"scylla.yaml\"").find("# " + text) != std::string::npos;
                 });
             if (!inside) object.comments.push_back(path.empty() ? text : fmt::format("{}: {}", path, text));
         }

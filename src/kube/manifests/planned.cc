@@ -37,8 +37,7 @@ Status use_plan(const std::string& path, std::istream& in, ConvertOptions& optio
     const auto nodes = number_at(root, "target.nodes.high");
     const Node* type = root.at("target.type");
     if (!nodes || !type) return bad("has no node count: run `penumbra plan` with the load and the data size");
-    const Node* claimed = root.at("target.claimed");
-    if (!options.replicas && claimed && claimed->as_boolean().value_or(false))
+    if (!options.replicas && is_true_at(root, "target.claimed"))
         return bad(
             "only repeats a claimed number of nodes: run `penumbra plan` with the load and the data size, or use "
             "--replicas");

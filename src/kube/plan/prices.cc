@@ -32,10 +32,7 @@ class Reader {
         }
         return *number;
     }
-    std::string text(std::string_view key) {
-        const Node* value = node_.find(key);
-        return value && value->is_scalar() ? value->text : std::string();
-    }
+    std::string text(std::string_view key) { return text_at(node_, key); }
     void only(std::initializer_list<std::string_view> known) {
         std::vector<std::string> names(known.begin(), known.end());
         for (const auto& entry : node_.entries) {
@@ -120,9 +117,7 @@ Result<Prices> parse_prices(const std::string& name, const std::string& text) {
             problems.error(root.mark, "date", "required but missing", "set the date of the prices, such as 2026-01-31");
         prices.region = top.text("region");
         prices.currency = top.text("currency").empty() ? "USD" : top.text("currency");
-        if (const Node* sources = root.find("sources")) {
-            for (const auto& source : sources->items) prices.sources.push_back(source.text);
-        }
+        for (const auto& source : items_at(root, "sources")) prices.sources.push_back(source.text);
         if (prices.sources.empty())
             problems.error(root.mark, "sources", "required but missing", "list the source of each kind of price");
         if (root.find("hours_per_year")) prices.hours_per_year = top.positive("hours_per_year");
@@ -152,7 +147,7 @@ Result<Prices> parse_prices(const std::string& name, const std::string& text) {
             type.on_demand = in.positive("on_demand");
             if (item.find("reserved")) type.reserved = in.positive("reserved");
             type.reserved_confidence = in.text("reserved_confidence");
-            type.recommended = item.find("recommended") && item.find("recommended")->as_boolean().value_or(false);
+            type.recommended = is_true_at(item, "recommended");
             prices.instances.push_back(std::move(type));
         }
         Reader volumes(child(root, "volumes"), "volumes", problems);

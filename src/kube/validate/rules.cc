@@ -36,9 +36,7 @@ void check_names(const Node& root, Diagnostics& out) {
 void check_resources(const Node& resources, const std::string& path, Diagnostics& out) {
     static const std::vector<std::string> known{"cpu", "memory", "ephemeral-storage"};
     for (const auto* part : {"requests", "limits"}) {
-        const Node* amounts = resources.find(part);
-        if (!amounts || !amounts->is_map()) continue;
-        for (const auto& entry : amounts->entries) {
+        for (const auto& entry : entries_at(resources, part)) {
             const bool fits = std::find(known.begin(), known.end(), entry.key) != known.end() ||
                               entry.key.starts_with("hugepages-") || entry.key.find('/') != std::string::npos;
             if (fits) continue;
@@ -49,9 +47,7 @@ void check_resources(const Node& resources, const std::string& path, Diagnostics
                                       : fmt::format("did you mean `{}`?", nearest));
         }
     }
-    const Node* requests = resources.find("requests");
-    if (!requests || !requests->is_map()) return;
-    for (const auto& entry : requests->entries) {
+    for (const auto& entry : entries_at(resources, "requests")) {
         const auto request = entry.value.is_scalar() ? Quantity::parse(entry.value.text) : std::nullopt;
         const auto limit = quantity_at(resources, join_path("limits", entry.key));
         if (request && limit && *request > *limit) {

@@ -89,13 +89,11 @@ void check_task(const Node& task, const std::string& path, Severity severity, Di
     }
     // [<dc>:]<provider>:<bucket>, as ScyllaDB Manager reads it.
     static const std::regex location_form(R"(([a-zA-Z0-9_.-]+:)?(s3|gcs|azure):[a-z0-9.-]+)");
-    if (const Node* locations = task.find("location")) {
-        for (const auto& location : locations->items) {
-            if (location.is_scalar() && !std::regex_match(location.text, location_form)) {
-                out.add(severity, location.mark, path + ".location",
-                        fmt::format("`{}` is not a valid backup location", location.text),
-                        "[<dc>:]<provider>:<bucket>, such as s3:my-bucket; providers are s3, gcs and azure");
-            }
+    for (const auto& location : items_at(task, "location")) {
+        if (location.is_scalar() && !std::regex_match(location.text, location_form)) {
+            out.add(severity, location.mark, path + ".location",
+                    fmt::format("`{}` is not a valid backup location", location.text),
+                    "[<dc>:]<provider>:<bucket>, such as s3:my-bucket; providers are s3, gcs and azure");
         }
     }
 }
@@ -200,11 +198,9 @@ void check_scylla_cluster(const Node& root, Purpose purpose, Diagnostics& out) {
         out.add(severity, parallel->mark, "spec.enableParallelNodeOperations", "requires ScyllaDB 2026.2 or later",
                 "leave it out");
     }
-    if (const Node* sysctls = spec->find("sysctls")) {
-        for (const auto& sysctl : sysctls->items) {
-            if (sysctl.is_scalar() && sysctl.text.find('=') == std::string::npos)
-                out.error(sysctl.mark, "spec.sysctls", fmt::format("`{}` is not key=value", sysctl.text));
-        }
+    for (const auto& sysctl : items_at(*spec, "sysctls")) {
+        if (sysctl.is_scalar() && sysctl.text.find('=') == std::string::npos)
+            out.error(sysctl.mark, "spec.sysctls", fmt::format("`{}` is not key=value", sysctl.text));
     }
     if (const Node* expose = spec->find("exposeOptions"); expose && expose->is_map()) {
         check_expose(*expose, out);
@@ -212,8 +208,7 @@ void check_scylla_cluster(const Node& root, Purpose purpose, Diagnostics& out) {
             out.error(expose->mark, "spec.dnsDomains", "required when CQL is exposed by Ingress");
     }
     if (const Node* port = spec->at("alternator.port"); port && port->as_integer().value_or(0) != 0) {
-        const Node* http = spec->at("alternator.insecureEnableHTTP");
-        if (http && http->as_boolean().value_or(false))
+        if (is_true_at(*spec, "alternator.insecureEnableHTTP"))
             out.error(port->mark, "spec.alternator.port", "the webhook rejects a port together with insecureEnableHTTP",
                       "leave the deprecated port out");
     }

@@ -303,26 +303,20 @@ void check_cassandra_datacenter(const Node& root, Purpose purpose, Diagnostics& 
             }
         }
     }
-    if (const Node* services = spec->find("additionalServiceConfig"); services && services->is_map()) {
-        for (const auto& service : services->entries) {
-            for (const auto* map : {"additionalLabels", "additionalAnnotations"}) {
-                const Node* entries = service.value.find(map);
-                for (const auto& entry : entries ? entries->entries : std::vector<Node::Entry>{}) {
-                    if (entry.key.starts_with("cassandra.datastax.com") || entry.key.starts_with("k8ssandra.io")) {
-                        out.add(refused, entry.mark, fmt::format("spec.additionalServiceConfig.{}.{}", service.key, map),
-                                fmt::format("`{}` is reserved", entry.key), "cass-operator's webhook refuses it");
-                    }
+    for (const auto& service : entries_at(*spec, "additionalServiceConfig")) {
+        for (const auto* map : {"additionalLabels", "additionalAnnotations"}) {
+            for (const auto& entry : entries_at(service.value, map)) {
+                if (entry.key.starts_with("cassandra.datastax.com") || entry.key.starts_with("k8ssandra.io")) {
+                    out.add(refused, entry.mark, fmt::format("spec.additionalServiceConfig.{}.{}", service.key, map),
+                            fmt::format("`{}` is reserved", entry.key), "cass-operator's webhook refuses it");
                 }
             }
         }
     }
-    if (const Node* workloads = spec->find("dseWorkloads");
-        workloads && workloads->is_map() && server_type == "cassandra") {
-        for (const auto& workload : workloads->entries) {
-            if (workload.value.as_boolean().value_or(false)) {
-                out.add(refused, workload.mark, join_path("spec.dseWorkloads", workload.key),
-                        "DSE workloads with serverType cassandra", "cass-operator's webhook refuses it");
-            }
+    for (const auto& workload : entries_at(*spec, "dseWorkloads")) {
+        if (server_type == "cassandra" && workload.value.as_boolean().value_or(false)) {
+            out.add(refused, workload.mark, join_path("spec.dseWorkloads", workload.key),
+                    "DSE workloads with serverType cassandra", "cass-operator's webhook refuses it");
         }
     }
 }

@@ -86,41 +86,27 @@ ScalarType scalar_type_of(std::string_view text) {
 }
 
 Node Node::map() {
-    Node node;
-    node.kind = Kind::map;
-    return node;
+    return {.kind = Kind::map};
 }
 
 Node Node::list() {
-    Node node;
-    node.kind = Kind::list;
-    return node;
+    return {.kind = Kind::list};
 }
 
 Node Node::string(std::string_view text) {
-    Node node;
-    node.kind = Kind::scalar;
-    node.plain = false;
-    node.text = text;
-    return node;
+    return {.kind = Kind::scalar, .plain = false, .text = std::string(text)};
 }
 
 Node Node::integer(std::int64_t value) {
-    Node node = string(std::to_string(value));
-    node.plain = true;
-    return node;
+    return {.kind = Kind::scalar, .text = std::to_string(value)};
 }
 
 Node Node::number(double value) {
-    Node node = string(std::isfinite(value) ? fmt::format("{}", value) : "null");
-    node.plain = true;
-    return node;
+    return {.kind = Kind::scalar, .text = std::isfinite(value) ? fmt::format("{}", value) : "null"};
 }
 
 Node Node::boolean(bool value) {
-    Node node = string(value ? "true" : "false");
-    node.plain = true;
-    return node;
+    return {.kind = Kind::scalar, .text = value ? "true" : "false"};
 }
 
 Node Node::strings(const std::vector<std::string>& texts) {
@@ -194,6 +180,10 @@ Node& Node::push(Node value) {
     return items.emplace_back(std::move(value));
 }
 
+void Node::push_once(const Node& value) {
+    if (std::ranges::none_of(items, [&](const Node& item) { return item.same(value); })) push(value);
+}
+
 ScalarType Node::scalar_type() const {
     if (kind == Kind::null) return ScalarType::null;
     return plain ? scalar_type_of(text) : ScalarType::string;
@@ -255,6 +245,26 @@ bool Node::same(const Node& other) const {
 std::string text_at(const Node& root, std::string_view path) {
     const Node* node = root.at(path);
     return node && node->is_scalar() ? node->text : std::string();
+}
+
+std::span<const Node> items_at(const Node& root, std::string_view path) {
+    const Node* node = root.at(path);
+    return node ? std::span(node->items) : std::span<const Node>();
+}
+
+std::span<const Node::Entry> entries_at(const Node& root, std::string_view path) {
+    const Node* node = root.at(path);
+    return node ? std::span(node->entries) : std::span<const Node::Entry>();
+}
+
+std::optional<std::int64_t> integer_at(const Node& root, std::string_view path) {
+    const Node* node = root.at(path);
+    return node ? node->as_integer() : std::nullopt;
+}
+
+bool is_true_at(const Node& root, std::string_view path) {
+    const Node* node = root.at(path);
+    return node && node->as_boolean().value_or(false);
 }
 
 std::string join_path(std::string_view parent, std::string_view key) {

@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -62,6 +63,8 @@ class Node {
     Node& operator[](std::string_view key);
     bool erase(std::string_view key);
     Node& push(Node value);
+    /// Does nothing if the list has the same item already.
+    void push_once(const Node& value);
 
     ScalarType scalar_type() const;
     std::optional<std::int64_t> as_integer() const;
@@ -82,6 +85,12 @@ struct Node::Entry {
 
 /// The scalar at a path, or nothing.
 std::string text_at(const Node& root, std::string_view path);
+
+/// The items or entries at a path. There are none if the path has something else, or nothing.
+std::span<const Node> items_at(const Node& root, std::string_view path);
+std::span<const Node::Entry> entries_at(const Node& root, std::string_view path);
+std::optional<std::int64_t> integer_at(const Node& root, std::string_view path);
+bool is_true_at(const Node& root, std::string_view path);
 
 /// `parent.key`, with quotes around keys that hold dots or slashes.
 std::string join_path(std::string_view parent, std::string_view key);
