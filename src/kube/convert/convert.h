@@ -58,6 +58,7 @@ inline constexpr std::string_view kDedicatedTaint = "scylla-operator.scylladb.co
 inline constexpr std::string_view kLocalStorageClass = "scylladb-local-xfs";
 inline constexpr std::string_view kZoneLabel = "topology.kubernetes.io/zone";
 inline constexpr std::string_view kHostnameLabel = "kubernetes.io/hostname";
+inline constexpr std::string_view kRequired = "requiredDuringSchedulingIgnoredDuringExecution";
 inline constexpr std::string_view kSuperuserAnnotation = "penumbra/superuser-secret";
 inline constexpr std::string_view kUsersAnnotation = "penumbra/users";
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "kube/convert/scylla_objects.h"
 #include "kube/yaml/yaml.h"
 
 namespace penumbra::kube {
@@ -54,7 +55,36 @@ void Mapper::add(Verdict verdict, std::string_view from, std::string to, std::st
     report_.add(std::move(entry));
 }
 
-void Mapper::drop_server_fields() {
+Node Mapper::begin_object(std::string_view api_version, const std::string& kind) {
+    changed("apiVersion", kind + " apiVersion", std::string(api_version), "the resource type of the other operator");
+    changed("kind", kind + " kind", kind, "the resource type of the other operator");
+    Node object = make_object(api_version, kind, {}, {});
+    if (!source_.entries.empty()) object.comments = source_.entries.front().value.comments;
+    return object;
+}
+
+void Mapper::map_namespace(const std::string& kind, const std::string& chosen) {
+    if (chosen.empty()) {
+        map_if_there("metadata.namespace", kind + " metadata.namespace");
+    } else if (at("metadata.namespace")) {
+        changed("metadata.namespace", kind + " metadata.namespace", chosen, "set by --namespace");
+    }
+}
+
+void Mapper::map_metadata(Node& object,
+                          const std::function<bool(const std::string& path, std::string_view key)>& sets_aside) {
+    for (const auto* what : {"labels", "annotations"}) {
+        const auto parent = join_path("metadata", what);
+        const Node* entries = at(parent);
+        if (!entries || !entries->is_map()) continue;
+        for (const auto& entry : entries->entries) {
+            const auto path = join_path(parent, entry.key);
+            if (sets_aside(path, entry.key)) continue;
+            object["metadata"][what].set(entry.key, entry.value);
+            mapped(path, fmt::format("{} {}", text_at(object, "kind"), parent), "unchanged");
+        }
+        if (entries->empty()) dropped(parent, "empty");
+    }
     for (const auto* field :
          {"uid", "resourceVersion", "generation", "creationTimestamp", "deletionTimestamp",
           "deletionGracePeriodSeconds", "managedFields", "selfLink", "ownerReferences", "finalizers", "generateName"}) {

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <string>
 #include <string_view>
 
@@ -42,8 +43,21 @@ class Mapper {
         if (at(from)) dropped(from, std::move(why));
     }
 
-    /// Drops the status and the metadata that the API server or an operator has set.
-    void drop_server_fields();
+    /// As mapped, when the field is there at all. Returns the field, which the caller copies into the result.
+    const Node* map_if_there(std::string_view from, std::string to, std::string why = "unchanged") {
+        const Node* node = at(from);
+        if (node) mapped(from, std::move(to), std::move(why));
+        return node;
+    }
+
+    /// Returns an object of the other operator's kind, with the comments that stand above the source.
+    Node begin_object(std::string_view api_version, const std::string& kind);
+    /// Reports the source's namespace, if it has one. `chosen` is the value of --namespace.
+    void map_namespace(const std::string& kind, const std::string& chosen);
+    /// Copies the labels and annotations into `object`, except those that `sets_aside` has dealt with. Drops the status
+    /// and the metadata that the API server or an operator has set.
+    void map_metadata(Node& object,
+                      const std::function<bool(const std::string& path, std::string_view key)>& sets_aside);
 
     /// A decision for each field that nothing has accounted for: our own oversight, which the user has to know of.
     void account_for_rest(std::string_view root_path);

@@ -12,7 +12,6 @@ namespace penumbra::kube {
 
 namespace {
 
-constexpr std::string_view kRequired = "requiredDuringSchedulingIgnoredDuringExecution";
 constexpr std::string_view kCassandrasPods = "rules about Cassandra's pods";
 constexpr std::string_view kPreferred = "preferredDuringSchedulingIgnoredDuringExecution";
 

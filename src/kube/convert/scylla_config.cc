@@ -261,6 +261,11 @@ Node to_cassandra_yaml(const Node& yaml, const std::string& path, const Version&
     return out;
 }
 
+void require_passwords(Node& yaml) {
+    yaml.set("authenticator", Node::string("PasswordAuthenticator"));
+    yaml.set("authorizer", Node::string("CassandraAuthorizer"));
+}
+
 void drop_jvm_options(const Node& options, const std::string& path, Mapper& map) {
     const auto reason = [](std::string_view option) -> std::string {
         static constexpr std::array heap{"heap", "Xmx", "Xms", "Xmn", "Xss", "MaxDirectMemory"};

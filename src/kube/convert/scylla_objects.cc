@@ -89,6 +89,15 @@ Node make_dedicated_toleration() {
     return toleration;
 }
 
+Node make_agent_resources() {
+    Node resources = Node::map();
+    for (const auto* part : {"requests", "limits"}) {
+        resources[part].set("cpu", Node::string("100m"));
+        resources[part].set("memory", Node::string("256Mi"));
+    }
+    return resources;
+}
+
 Node make_weekly_repair() {
     Node task = Node::map();
     task.set("name", Node::string("weekly"));
@@ -100,13 +109,12 @@ Node make_weekly_repair() {
 }
 
 Node make_anti_affinity(const ClusterId& id) {
-    Node anti = Node::map();
-    Node& term = anti["requiredDuringSchedulingIgnoredDuringExecution"].push(Node::map());
+    Node term = Node::map();
     Node& labels = term["labelSelector"]["matchLabels"];
     labels.set("app.kubernetes.io/name", Node::string("scylla"));
     labels.set("scylla/cluster", Node::string(id.name));
     term.set("topologyKey", Node::string(kHostnameLabel));
-    return anti;
+    return term;
 }
 
 Node make_node_config(const ClusterId& id, Cloud cloud) {

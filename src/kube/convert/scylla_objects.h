@@ -31,10 +31,11 @@ Node make_node_config(const ClusterId& id, Cloud cloud);
 Node make_monitoring(const ClusterId& id);
 /// Creates the roles once the cluster answers. Secrets stay secrets: the Job reads them, nothing is written out here.
 Node make_roles_job(const ClusterId& id, std::string_view scylla_version, const std::vector<RoleUser>& users);
-/// One ScyllaDB pod per worker.
+/// The term of a pod anti-affinity for one ScyllaDB pod per worker.
 Node make_anti_affinity(const ClusterId& id);
 Node make_requirement(std::string_view key, std::string_view value);
 Node make_dedicated_toleration();
+Node make_agent_resources();
 Node make_weekly_repair();
 
 }  // namespace penumbra::kube

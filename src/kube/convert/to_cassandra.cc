@@ -17,15 +17,10 @@ namespace penumbra::kube {
 
 namespace {
 
-constexpr std::string_view kRequired = "requiredDuringSchedulingIgnoredDuringExecution";
-
 class ToCassandra {
   public:
     ToCassandra(const Input& input, const Manifest& source, const ConvertOptions& options)
-        : input_(input), options_(options), root_(source.root()), map_(root_, result_.report) {
-        dc_ = make_object(kCassandraApi, "CassandraDatacenter", {}, {});
-        dc_.comments = root_.entries.empty() ? std::vector<std::string>{} : root_.entries.front().value.comments;
-    }
+        : input_(input), options_(options), root_(source.root()), map_(root_, result_.report) {}
 
     Result<Conversion> run() {
         if (root_.at("spec.alternator")) {
@@ -54,23 +49,13 @@ class ToCassandra {
     std::span<const Node> source_racks() const { return map_.items("spec.datacenter.racks"); }
 
     void metadata() {
-        map_.changed("apiVersion", "CassandraDatacenter apiVersion", std::string(kCassandraApi),
-                     "the resource type of the other operator");
-        map_.changed("kind", "CassandraDatacenter kind", "CassandraDatacenter",
-                     "the resource type of the other operator");
+        dc_ = map_.begin_object(kCassandraApi, "CassandraDatacenter");
         const auto dc = map_.text("spec.datacenter.name");
         const auto name = options_.name.empty() ? to_dns_label(dc) : options_.name;
         dc_["metadata"].set("name", Node::string(name));
         const auto name_space = options_.name_space.empty() ? map_.text("metadata.namespace") : options_.name_space;
         if (!name_space.empty()) dc_["metadata"].set("namespace", Node::string(name_space));
-        if (map_.at("metadata.namespace")) {
-            if (options_.name_space.empty()) {
-                map_.mapped("metadata.namespace", "CassandraDatacenter metadata.namespace", "unchanged");
-            } else {
-                map_.changed("metadata.namespace", "CassandraDatacenter metadata.namespace", name_space,
-                             "set by --namespace");
-            }
-        }
+        map_.map_namespace("CassandraDatacenter", options_.name_space);
         auto cluster_name = map_.text("metadata.name");
         const bool too_short = cluster_name.size() < 2;
         if (too_short) cluster_name = "cluster-" + cluster_name;
@@ -91,24 +76,13 @@ class ToCassandra {
             map_.changed("spec.datacenter.name", "CassandraDatacenter spec.datacenterName", dc,
                          "kept as an override, since the object has another name");
         }
-        for (const auto* what : {"labels", "annotations"}) {
-            const Node* entries = root_.at(fmt::format("metadata.{}", what));
-            if (!entries || !entries->is_map()) continue;
-            for (const auto& entry : entries->entries) {
-                const auto path = join_path(fmt::format("metadata.{}", what), entry.key);
-                if (entry.key == kSuperuserAnnotation || entry.key == kUsersAnnotation) continue;
-                if (entry.key.find("scylladb.com/") != std::string::npos ||
-                    entry.key == "kubectl.kubernetes.io/last-applied-configuration" ||
-                    entry.key.starts_with("app.kubernetes.io/")) {
-                    map_.dropped(path, "belongs to scylla-operator or a deployment tool");
-                } else {
-                    dc_["metadata"][what].set(entry.key, entry.value);
-                    map_.mapped(path, fmt::format("CassandraDatacenter metadata.{}", what), "unchanged");
-                }
-            }
-            if (entries->empty()) map_.dropped(fmt::format("metadata.{}", what), "empty");
-        }
-        map_.drop_server_fields();
+        map_.map_metadata(dc_, [&](const std::string& path, std::string_view key) {
+            const bool foreign = key.find("scylladb.com/") != std::string_view::npos ||
+                                 key == "kubectl.kubernetes.io/last-applied-configuration" ||
+                                 key.starts_with("app.kubernetes.io/");
+            if (foreign) map_.dropped(path, "belongs to scylla-operator or a deployment tool");
+            return foreign || key == kSuperuserAnnotation || key == kUsersAnnotation;
+        });
     }
 
     void server() {
@@ -333,9 +307,7 @@ class ToCassandra {
                           fmt::format("the ConfigMap {} is not in this input, so its settings could not be read: add "
                                       "it to the file. The source may require passwords, so the result requires them",
                                       name->text));
-            for (const auto& [key, value] :
-                 {std::pair{"authenticator", "PasswordAuthenticator"}, {"authorizer", "CassandraAuthorizer"}})
-                spec()["config"]["cassandra-yaml"].set(key, Node::string(value));
+            require_passwords(spec()["config"]["cassandra-yaml"]);
             return;
         }
         Diagnostics problems;
@@ -348,17 +320,11 @@ class ToCassandra {
         config_from_ = name->text;
         map_.changed(from, "CassandraDatacenter spec.config.cassandra-yaml", {},
                      "the keys of scylla.yaml that Cassandra knows, see below");
-        config_source_ = documents.empty() ? Node::map() : std::move(documents[0].root);
-        Mapper map(config_source_, result_.report);
+        const Node settings = documents.empty() ? Node::map() : std::move(documents[0].root);
+        Mapper map(settings, result_.report);
         const auto version = Version::parse(options_.cassandra_version).value_or(Version{4, 1, 0});
-        Node cassandra = Node::map();
-        for (const auto& entry : config_source_.entries) {
-            Node one = Node::map();
-            one.set(entry.key, entry.value);
-            // Paths of the report are those of the ConfigMap's own file.
-            for (auto& converted : to_cassandra_yaml(one, "", version, map).entries)
-                cassandra.set(converted.key, std::move(converted.value));
-        }
+        // Paths of the report are those of the ConfigMap's own file.
+        Node cassandra = to_cassandra_yaml(settings, "", version, map);
         if (!cassandra.empty()) spec()["config"].set("cassandra-yaml", std::move(cassandra));
     }
 
@@ -426,10 +392,8 @@ class ToCassandra {
         map_.added("CassandraDatacenter spec.storageConfig.cassandraDataVolumeClaimSpec.accessModes", "ReadWriteOnce",
                    "required by cass-operator; scylla-operator sets it implicitly");
         Node& config = spec()["storageConfig"];
-        Node extra = config.find("additionalVolumes") ? *config.find("additionalVolumes") : Node();
-        config = Node::map();
         config.set("cassandraDataVolumeClaimSpec", std::move(claim));
-        if (!extra.empty()) config.set("additionalVolumes", std::move(extra));
+        order_keys(config, {"cassandraDataVolumeClaimSpec"});
     }
 
     void resources(const Node* source) {
@@ -479,11 +443,9 @@ class ToCassandra {
         } else {
             map_.drop_if_there("spec.network.hostNetworking", "false is the default in both");
         }
-        if (const Node* policy = root_.at("spec.network.dnsPolicy")) {
+        if (const Node* policy =
+                map_.map_if_there("spec.network.dnsPolicy", "CassandraDatacenter spec.podTemplateSpec.spec.dnsPolicy"))
             pod_spec().set("dnsPolicy", *policy);
-            map_.mapped("spec.network.dnsPolicy", "CassandraDatacenter spec.podTemplateSpec.spec.dnsPolicy",
-                        "unchanged");
-        }
         map_.drop_if_there("spec.network.ipFamilyPolicy", "no field for it");
         map_.drop_if_there("spec.network.ipFamilies", "no field for it");
         if (map_.at("spec.network") && map_.at("spec.network")->empty()) map_.dropped("spec.network", "empty");
@@ -515,20 +477,14 @@ class ToCassandra {
         }
         if (map_.at("spec.podMetadata") && map_.at("spec.podMetadata")->empty())
             map_.dropped("spec.podMetadata", "empty");
-        if (const Node* secrets = root_.at("spec.imagePullSecrets")) {
+        if (const Node* secrets = map_.map_if_there("spec.imagePullSecrets",
+                                                    "CassandraDatacenter spec.podTemplateSpec.spec.imagePullSecrets"))
             pod_spec().set("imagePullSecrets", *secrets);
-            map_.mapped("spec.imagePullSecrets", "CassandraDatacenter spec.podTemplateSpec.spec.imagePullSecrets",
-                        "unchanged");
-        }
-        if (const Node* gates = root_.at("spec.readinessGates")) {
+        if (const Node* gates = map_.map_if_there("spec.readinessGates",
+                                                  "CassandraDatacenter spec.podTemplateSpec.spec.readinessGates"))
             pod_spec().set("readinessGates", *gates);
-            map_.mapped("spec.readinessGates", "CassandraDatacenter spec.podTemplateSpec.spec.readinessGates",
-                        "unchanged");
-        }
-        if (const Node* seconds = root_.at("spec.minReadySeconds")) {
+        if (const Node* seconds = map_.map_if_there("spec.minReadySeconds", "CassandraDatacenter spec.minReadySeconds"))
             spec().set("minReadySeconds", *seconds);
-            map_.mapped("spec.minReadySeconds", "CassandraDatacenter spec.minReadySeconds", "unchanged");
-        }
     }
 
     Node& pod_spec() {
@@ -600,7 +556,6 @@ class ToCassandra {
     Conversion result_;
     Mapper map_;
     Node dc_;
-    Node config_source_;
     std::string config_from_;
 };
 

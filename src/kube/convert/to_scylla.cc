@@ -22,10 +22,7 @@ constexpr std::string_view kRacks = "ScyllaCluster spec.datacenter.racks[]";
 class ToScylla {
   public:
     ToScylla(const Input& input, const Manifest& source, const ConvertOptions& options)
-        : input_(input), options_(options), root_(source.root()), map_(root_, result_.report) {
-        cluster_ = make_object(kScyllaApi, "ScyllaCluster", {}, {});
-        cluster_.comments = root_.entries.empty() ? std::vector<std::string>{} : root_.entries.front().value.comments;
-    }
+        : input_(input), options_(options), root_(source.root()), map_(root_, result_.report) {}
 
     Result<Conversion> run() {
         const auto server_type = map_.text("spec.serverType");
@@ -89,9 +86,7 @@ class ToScylla {
     }
 
     void metadata() {
-        map_.changed("apiVersion", "ScyllaCluster apiVersion", std::string(kScyllaApi),
-                     "the resource type of the other operator");
-        map_.changed("kind", "ScyllaCluster kind", "ScyllaCluster", "the resource type of the other operator");
+        cluster_ = map_.begin_object(kScyllaApi, "ScyllaCluster");
         const auto cluster_name = map_.text("spec.clusterName");
         id_.name = names_.cluster;
         id_.name_space = options_.name_space;
@@ -136,12 +131,7 @@ class ToScylla {
                             fmt::join(options_.elsewhere, ", "), options_.elsewhere.size() == 1 ? "has" : "have"));
         }
         if (map_.at("metadata.namespace")) {
-            if (options_.name_space.empty()) {
-                map_.mapped("metadata.namespace", "ScyllaCluster metadata.namespace", "unchanged");
-            } else {
-                map_.changed("metadata.namespace", "ScyllaCluster metadata.namespace", id_.name_space,
-                             "set by --namespace");
-            }
+            map_.map_namespace("ScyllaCluster", options_.name_space);
         } else if (may_hold_the_source()) {
             map_.added("ScyllaCluster metadata.namespace", id_.name_space,
                        fmt::format("Cassandra may run in this namespace, so the output has no Namespace object. If it "
@@ -170,23 +160,12 @@ class ToScylla {
         }
         if (overridden) map_.dropped("metadata.name", "the object's name; datacenterName names the datacenter");
         // What belongs to cass-operator or to the API server would confuse its new owner.
-        for (const auto* what : {"labels", "annotations"}) {
-            const Node* entries = root_.at(fmt::format("metadata.{}", what));
-            if (!entries || !entries->is_map()) continue;
-            for (const auto& entry : entries->entries) {
-                const auto path = join_path(fmt::format("metadata.{}", what), entry.key);
-                if (belongs_to_another_operator(entry.key)) {
-                    map_.dropped(path,
-                                 "belongs to cass-operator, K8ssandra or a deployment tool, and does not apply to the "
-                                 "new object");
-                } else {
-                    cluster_["metadata"][what].set(entry.key, entry.value);
-                    map_.mapped(path, fmt::format("ScyllaCluster metadata.{}", what), "unchanged");
-                }
-            }
-            if (entries->empty()) map_.dropped(fmt::format("metadata.{}", what), "empty");
-        }
-        map_.drop_server_fields();
+        map_.map_metadata(cluster_, [&](const std::string& path, std::string_view key) {
+            if (!belongs_to_another_operator(key)) return false;
+            map_.dropped(
+                path, "belongs to cass-operator, K8ssandra or a deployment tool, and does not apply to the new object");
+            return true;
+        });
     }
 
     void version() {
@@ -218,20 +197,17 @@ class ToScylla {
                           "the Secret is not in this input, so its settings could not be read: add it to the file "
                           "(kubectl get secret -o yaml), or write scylla.yaml by hand. The source may require "
                           "passwords, so the result requires them");
-            for (const auto& [key, value] :
-                 {std::pair{"authenticator", "PasswordAuthenticator"}, {"authorizer", "CassandraAuthorizer"}})
-                scylla_yaml_.set(key, Node::string(value));
+            require_passwords(scylla_yaml_);
             return;
         }
         map_.changed("spec.configSecret", "ConfigMap scylla.yaml", {},
                      "decoded from the Secret in this input; ScyllaDB's settings come from a ConfigMap, so keep "
                      "credentials in the agent's Secret");
-        config_source_ = *from_secret;
-        Mapper map(config_source_, result_.report);
+        Mapper map(*from_secret, result_.report);
         scylla_yaml_ = Node::map();
-        if (const Node* yaml = config_source_.find("cassandra-yaml"))
+        if (const Node* yaml = from_secret->find("cassandra-yaml"))
             scylla_yaml_ = to_scylla_yaml(*yaml, "cassandra-yaml", map);
-        for (const auto& entry : config_source_.entries) {
+        for (const auto& entry : from_secret->entries) {
             if (entry.key.starts_with("jvm")) drop_jvm_options(entry.value, entry.key, map);
         }
     }
@@ -318,12 +294,8 @@ class ToScylla {
         };
         if (rack) affinity(rack_path + ".affinity");
         affinity("spec.podTemplateSpec.spec.affinity");
-        if (!map_.is_true("spec.allowMultipleNodesPerWorker")) {
-            const Node own = make_anti_affinity(id_);
-            Node& anti = placement["podAntiAffinity"];
-            anti["requiredDuringSchedulingIgnoredDuringExecution"].push(
-                own.find("requiredDuringSchedulingIgnoredDuringExecution")->items.front());
-        }
+        if (!map_.is_true("spec.allowMultipleNodesPerWorker"))
+            placement["podAntiAffinity"][kRequired].push(make_anti_affinity(id_));
         Node& tolerations = placement["tolerations"];
         tolerations.push(make_dedicated_toleration());
         for (const auto* path : {"spec.tolerations", "spec.podTemplateSpec.spec.tolerations"}) {
@@ -405,11 +377,7 @@ class ToScylla {
                 Mapper::carry_comments(*node, *rack.find("members"));
             rack.set("storage", storage);
             rack.set("resources", resources);
-            Node& agent = rack["agentResources"];
-            for (const auto* part : {"requests", "limits"}) {
-                agent[part].set("cpu", Node::string("100m"));
-                agent[part].set("memory", Node::string("256Mi"));
-            }
+            rack.set("agentResources", make_agent_resources());
             rack.set("placement", placement(racks[i].source, racks[i].path, racks[i].zone));
             if (!scylla_yaml_.empty()) rack.set("scyllaConfig", Node::string(id_.name + "-config"));
             for (const auto* field : {"volumes", "volumeMounts"}) {
@@ -527,19 +495,13 @@ class ToScylla {
         into_pods("spec.podTemplateSpec.metadata.labels", "labels", "the pods' labels");
         into_pods("spec.podTemplateSpec.metadata.annotations", "annotations", "the pods' annotations");
         const std::string pod = "spec.podTemplateSpec.spec.";
-        if (const Node* secrets = root_.at(pod + "imagePullSecrets")) {
+        if (const Node* secrets = map_.map_if_there(pod + "imagePullSecrets", "ScyllaCluster spec.imagePullSecrets",
+                                                    "unchanged; the registry must also have the ScyllaDB images"))
             spec().set("imagePullSecrets", *secrets);
-            map_.mapped(pod + "imagePullSecrets", "ScyllaCluster spec.imagePullSecrets",
-                        "unchanged; the registry must also have the ScyllaDB images");
-        }
-        if (const Node* policy = root_.at(pod + "dnsPolicy")) {
+        if (const Node* policy = map_.map_if_there(pod + "dnsPolicy", "ScyllaCluster spec.network.dnsPolicy"))
             spec()["network"].set("dnsPolicy", *policy);
-            map_.mapped(pod + "dnsPolicy", "ScyllaCluster spec.network.dnsPolicy", "unchanged");
-        }
-        if (const Node* gates = root_.at(pod + "readinessGates")) {
+        if (const Node* gates = map_.map_if_there(pod + "readinessGates", "ScyllaCluster spec.readinessGates"))
             spec().set("readinessGates", *gates);
-            map_.mapped(pod + "readinessGates", "ScyllaCluster spec.readinessGates", "unchanged");
-        }
         for (const auto* field : {"containers", "initContainers", "ephemeralContainers"}) {
             const Node* list = root_.at(pod + field);
             if (!list || !list->is_list()) continue;
@@ -570,10 +532,8 @@ class ToScylla {
                 map_.dropped(join_path("spec.podTemplateSpec.metadata", entry.key),
                              "scylla-operator names its pods itself");
         }
-        if (const Node* seconds = root_.at("spec.minReadySeconds")) {
+        if (const Node* seconds = map_.map_if_there("spec.minReadySeconds", "ScyllaCluster spec.minReadySeconds"))
             spec().set("minReadySeconds", *seconds);
-            map_.mapped("spec.minReadySeconds", "ScyllaCluster spec.minReadySeconds", "unchanged");
-        }
         map_.drop_if_there("spec.serviceAccountName", "scylla-operator creates and uses " + id_.name +
                                                           "-member. Bind your service account's roles to it");
         map_.drop_if_there("spec.serviceAccount", "scylla-operator creates and uses " + id_.name + "-member");
@@ -657,8 +617,7 @@ class ToScylla {
         users_ = users_of(authenticator, map_);
         const bool open = authenticator.empty() || authenticator == "AllowAllAuthenticator";
         if (!users_.empty() && open) {
-            scylla_yaml_.set("authenticator", Node::string("PasswordAuthenticator"));
-            scylla_yaml_.set("authorizer", Node::string("CassandraAuthorizer"));
+            require_passwords(scylla_yaml_);
             map_.added("ConfigMap scylla.yaml authenticator", "PasswordAuthenticator",
                        "the source defines users, and ScyllaDB does not require passwords by default");
         } else if (open) {
@@ -668,10 +627,8 @@ class ToScylla {
                 "authorizer: CassandraAuthorizer in config.cassandra-yaml, and superuserSecretName, and convert again");
         }
         if (users_.empty()) return;
-        if (!scylla_yaml_.empty()) {
-            for (auto& rack : spec()["datacenter"]["racks"].items)
-                rack.set("scyllaConfig", Node::string(id_.name + "-config"));
-        }
+        for (auto& rack : spec()["datacenter"]["racks"].items)
+            rack.set("scyllaConfig", Node::string(id_.name + "-config"));
         if (has_default_superuser(options_.scylla_version)) {
             map_.added("Job env ADMIN_USER", "cassandra",
                        "the Job logs in as the default role `cassandra`, and disables that role after it has created "
@@ -683,20 +640,17 @@ class ToScylla {
                 "auth_superuser_salted_password in scylla.yaml, and put the same name and password into this Secret");
         }
         // So that the way back finds them again.
-        Node annotations = Node::map();
         std::string list;
         for (const auto& user : users_) {
             if (user.implied) continue;  // cass-operator makes it again by itself
             if (user.superuser && user.secret == map_.text("spec.superuserSecretName") && &user == &users_.front()) {
-                annotations.set(kSuperuserAnnotation, Node::string(user.secret));
+                cluster_["metadata"]["annotations"].set(kSuperuserAnnotation, Node::string(user.secret));
             } else {
                 list +=
                     fmt::format("{}{}:{}", list.empty() ? "" : ",", user.secret, user.superuser ? "superuser" : "user");
             }
         }
-        if (!list.empty()) annotations.set(kUsersAnnotation, Node::string(list));
-        for (auto& entry : annotations.entries)
-            cluster_["metadata"]["annotations"].set(entry.key, std::move(entry.value));
+        if (!list.empty()) cluster_["metadata"]["annotations"].set(kUsersAnnotation, Node::string(list));
     }
 
     void leftovers() {
@@ -778,7 +732,6 @@ class ToScylla {
     Mapper map_;
     Node cluster_;
     Node scylla_yaml_ = Node::map();
-    Node config_source_;
     ClusterId id_;
     Cloud cloud_ = Cloud::unknown;
     std::vector<RoleUser> users_;

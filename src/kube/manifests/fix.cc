@@ -332,10 +332,7 @@ class Fixer {
             fixed(given->mark, path + ".resources.requests", "set to the limits, which CPU pinning requires");
         }
         if (!rack.find("agentResources")) {
-            for (const auto* part : {"requests", "limits"}) {
-                rack["agentResources"][part].set("cpu", Node::string("100m"));
-                rack["agentResources"][part].set("memory", Node::string("256Mi"));
-            }
+            rack.set("agentResources", make_agent_resources());
             fixed(rack.mark, path + ".agentResources",
                   "added with limits equal to requests: the agent's default has no limits, which disables CPU pinning");
         }
