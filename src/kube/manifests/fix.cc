@@ -67,11 +67,6 @@ class Fixer {
         }
     }
 
-    Mark mark_of(std::string_view key, const Node& in) const {
-        const auto* entry = in.entry(key);
-        return entry ? entry->mark : in.mark;
-    }
-
     void cassandra() {
         Node* spec = root_.find("spec");
         if (!spec || !spec->is_map()) return;
@@ -89,9 +84,9 @@ class Fixer {
                 }
             }
         }
-        if (const Node* version = spec->find("version"); version && !spec->find("serverVersion")) {
+        if (const Node* misnamed = spec->find("version"); misnamed && !spec->find("serverVersion")) {
             const_cast<Node::Entry*>(spec->entry("version"))->key = "serverVersion";
-            fixed(version->mark, "spec.version", "renamed to `serverVersion`");
+            fixed(misnamed->mark, "spec.version", "renamed to `serverVersion`");
         }
         Node* storage = spec->find("storageConfig");
         if (!storage || !storage->find("cassandraDataVolumeClaimSpec")) {
@@ -106,24 +101,24 @@ class Fixer {
                     "--storage");
             claim["resources"]["requests"].set("storage", std::move(size));
             if (!options_.storage_class.empty()) claim.set("storageClassName", Node::string(options_.storage_class));
-            const Mark mark = mark_of("storageConfig", *spec);
+            const Mark mark = storage ? spec->entry("storageConfig")->mark : spec->mark;
             (*spec)["storageConfig"].set("cassandraDataVolumeClaimSpec", std::move(claim));
             fixed(mark, "spec.storageConfig",
                   known ? fmt::format("added: a claim of {} per node", options_.storage)
                         : "added: a claim of 1Ti per node (assumed; set the real size with --storage)");
         }
-        jvm_options(*spec);
-        gone_keys(*spec);
+        const auto version = Version::parse(text_at(*spec, "serverVersion"));
+        if (Node* config = spec->find("config"); version && config && config->is_map()) {
+            jvm_options(*config, *version);
+            gone_keys(*config, *version);
+        }
         order_keys(*spec, {"clusterName", "serverType", "serverVersion"});
     }
 
     /// Keys of 3.11 that Cassandra no longer starts with.
-    void gone_keys(Node& spec) {
-        const Node* version_text = spec.find("serverVersion");
-        const auto version = version_text ? Version::parse(version_text->text) : std::nullopt;
-        Node* config = spec.find("config");
-        Node* yaml = config && config->is_map() ? config->find("cassandra-yaml") : nullptr;
-        if (!version || version->major < 4 || !yaml || !yaml->is_map()) return;
+    void gone_keys(Node& config, const Version& version) {
+        Node* yaml = config.find("cassandra-yaml");
+        if (version.major < 4 || !yaml || !yaml->is_map()) return;
         std::vector<std::string> gone;
         for (const auto& entry : yaml->entries) {
             const auto* key = find_cassandra_key(entry.key);
@@ -136,20 +131,16 @@ class Fixer {
     }
 
     /// jvm-options is 3.11's file; from 4.0 on the heap and the collector have files of their own.
-    void jvm_options(Node& spec) {
-        Node* config = spec.find("config");
-        const Node* version_text = spec.find("serverVersion");
-        const auto version = version_text ? Version::parse(version_text->text) : std::nullopt;
-        if (!config || !config->is_map() || !version) return;
-        auto* entry = const_cast<Node::Entry*>(config->entry("jvm-options"));
-        if (entry && version->major >= 4 && !config->find("jvm-server-options")) {
+    void jvm_options(Node& config, const Version& version) {
+        auto* entry = const_cast<Node::Entry*>(config.entry("jvm-options"));
+        if (entry && version.major >= 4 && !config.find("jvm-server-options")) {
             entry->key = "jvm-server-options";
             fixed(entry->mark, "spec.config.jvm-options",
-                  fmt::format("renamed to `jvm-server-options`, the file of Cassandra {}.{}", version->major,
-                              version->minor));
+                  fmt::format("renamed to `jvm-server-options`, the file of Cassandra {}.{}", version.major,
+                              version.minor));
         }
-        entry = const_cast<Node::Entry*>(config->entry("jvm-server-options"));
-        if (entry && version->major == 3 && !config->find("jvm-options")) {
+        entry = const_cast<Node::Entry*>(config.entry("jvm-server-options"));
+        if (entry && version.major == 3 && !config.find("jvm-options")) {
             entry->key = "jvm-options";
             fixed(entry->mark, "spec.config.jvm-server-options",
                   "renamed to `jvm-options`, the file of Cassandra 3.11");
@@ -190,53 +181,31 @@ class Fixer {
         if (!spec || !spec->is_map()) return;
         tasks(*spec);
         Node rack = Node::map();
-        const auto take = [&](std::string_view key) -> std::optional<Node> {
-            if (Node* found = spec->find(key)) {
-                Node value = std::move(*found);
-                spec->erase(key);
-                return value;
-            }
-            return std::nullopt;
+        const auto take = [&](std::string_view key, std::string what) -> std::optional<Node> {
+            const auto* entry = spec->entry(key);
+            if (!entry) return std::nullopt;
+            fixed(entry->mark, join_path("spec", key), std::move(what));
+            Node value = entry->value;
+            spec->erase(key);
+            return value;
         };
         const bool has_racks = spec->at("datacenter.racks") && !spec->at("datacenter.racks")->empty();
         std::optional<std::int64_t> nodes;
         for (const auto* wrong : {"size", "replicas", "members", "nodes", "nodeCount"}) {
-            const Mark mark = mark_of(wrong, *spec);
-            const Node* there = spec->find(wrong);
-            if (!there || !there->as_integer()) continue;
-            if (has_racks) {
-                fixed(mark, fmt::format("spec.{}", wrong), "removed: each rack already sets its members");
-            } else {
-                nodes = there->as_integer();
-                fixed(mark, fmt::format("spec.{}", wrong), "moved to `spec.datacenter.racks[].members`");
-            }
-            carry_comments(*there, rack);
-            take(wrong);
+            const auto count = integer_at(*spec, wrong);
+            if (!count) continue;
+            if (!has_racks) nodes = count;
+            const auto there = take(wrong, has_racks ? "removed: each rack already sets its members"
+                                                     : "moved to `spec.datacenter.racks[].members`");
+            rack.comments.insert(rack.comments.end(), there->comments.begin(), there->comments.end());
         }
-        std::optional<Node> resources;
-        if (spec->find("resources")) {
-            const Mark mark = mark_of("resources", *spec);
-            resources = take("resources");
-            fixed(mark, "spec.resources",
-                  has_racks ? "moved into each rack that has none" : "moved to `spec.datacenter.racks[].resources`");
-        }
-        std::optional<Node> storage;
-        if (spec->find("storage")) {
-            fixed(mark_of("storage", *spec), "spec.storage", "moved to `spec.datacenter.racks[].storage`");
-            storage = take("storage");
-        }
-        std::optional<Node> moved_racks;
-        if (spec->find("racks") && !has_racks) {
-            fixed(mark_of("racks", *spec), "spec.racks", "moved to `spec.datacenter.racks`");
-            moved_racks = take("racks");
-        }
-        if (const Node* pinned = spec->find("cpuset")) {
-            fixed(mark_of("cpuset", *spec), "spec.cpuset",
-                  fmt::format("removed (`{}`): deprecated and always treated as true; CPU pinning requires limits "
-                              "equal to requests",
-                              pinned->text));
-            take("cpuset");
-        }
+        const auto resources = take("resources", has_racks ? "moved into each rack that has none"
+                                                           : "moved to `spec.datacenter.racks[].resources`");
+        const auto storage = take("storage", "moved to `spec.datacenter.racks[].storage`");
+        auto moved_racks = has_racks ? std::nullopt : take("racks", "moved to `spec.datacenter.racks`");
+        take("cpuset", fmt::format("removed (`{}`): deprecated and always treated as true; CPU pinning requires limits "
+                                   "equal to requests",
+                                   text_at(*spec, "cpuset")));
         Node& datacenter = (*spec)["datacenter"];
         if (!datacenter.is_map() && !datacenter.is_null()) return;
         if (!datacenter.find("name")) {
@@ -282,10 +251,6 @@ class Fixer {
                   fmt::format("pinned to {}: the default, `latest`, changes over time", options_.agent_version));
         }
         order_keys(*spec, {"version", "repository", "agentVersion", "developerMode"});
-    }
-
-    static void carry_comments(const Node& from, Node& to) {
-        to.comments.insert(to.comments.end(), from.comments.begin(), from.comments.end());
     }
 
     void rack_fields(Node& rack, const std::string& path, const std::optional<Node>& resources,
