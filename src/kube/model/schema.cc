@@ -43,34 +43,6 @@ std::string_view describe(const Node& node) {
     return "something";
 }
 
-std::string_view describe(Type::Kind kind) {
-    switch (kind) {
-        case Type::Kind::string:
-            return "text";
-        case Type::Kind::integer:
-            return "an integer";
-        case Type::Kind::number:
-            return "a number";
-        case Type::Kind::boolean:
-            return "true or false";
-        case Type::Kind::quantity:
-            return "a quantity such as 500m, 6 or 30Gi";
-        case Type::Kind::int_or_string:
-            return "an integer or text";
-        case Type::Kind::duration:
-            return "a duration such as 10m or 1h30m";
-        case Type::Kind::any:
-            return "anything";
-        case Type::Kind::map:
-            return "a map";
-        case Type::Kind::list:
-            return "a list";
-        case Type::Kind::object:
-            return "a map";
-    }
-    return "something";
-}
-
 void check_scalar(const Node& node, const Type& type, std::string_view path, Diagnostics& out) {
     const auto is = node.scalar_type();
     bool fits = true;
@@ -84,9 +56,6 @@ void check_scalar(const Node& node, const Type& type, std::string_view path, Dia
             fits = is == ScalarType::integer && node.as_integer().has_value();
             if (!node.plain && scalar_type_of(node.text) == ScalarType::integer)
                 help = fmt::format("write it without quotes: {}", node.text);
-            break;
-        case Type::Kind::number:
-            fits = is == ScalarType::integer || is == ScalarType::number;
             break;
         case Type::Kind::boolean:
             fits = is == ScalarType::boolean;
@@ -126,7 +95,7 @@ void check_scalar(const Node& node, const Type& type, std::string_view path, Dia
     }
     if (!fits)
         out.error(node.mark, std::string(path),
-                  fmt::format("expected {}, found {} `{}`", describe(type.kind), describe(node), node.text), help);
+                  fmt::format("expected {}, found {} `{}`", type.description, describe(node), node.text), help);
 }
 
 void check_value(const Node& node, const Field& field, const std::string& path, Diagnostics& out) {
@@ -159,18 +128,16 @@ const Field* Type::field(std::string_view field_name) const {
 
 Schema::Schema() {
     using Kind = Type::Kind;
-    for (const auto& [name, kind] : {std::pair{"string", Kind::string},
-                                     {"integer", Kind::integer},
-                                     {"number", Kind::number},
-                                     {"boolean", Kind::boolean},
-                                     {"quantity", Kind::quantity},
-                                     {"int_or_string", Kind::int_or_string},
-                                     {"duration", Kind::duration},
-                                     {"any", Kind::any}}) {
-        Type type;
-        type.kind = kind;
-        named_[name] = &storage_.emplace_back(std::move(type));
-    }
+    const auto add = [this](const char* name, Kind kind, std::string_view description) {
+        named_[name] = &storage_.emplace_back(Type{.kind = kind, .description = description});
+    };
+    add("string", Kind::string, "text");
+    add("integer", Kind::integer, "an integer");
+    add("boolean", Kind::boolean, "true or false");
+    add("quantity", Kind::quantity, "a quantity such as 500m, 6 or 30Gi");
+    add("int_or_string", Kind::int_or_string, "an integer or text");
+    add("duration", Kind::duration, "a duration such as 10m or 1h30m");
+    add("any", Kind::any, "anything");
     for (const auto table : {core_model(), cassandra_model(), scylla_model()}) load(table);
 }
 
@@ -183,6 +150,7 @@ const Type* Schema::parse_type(std::string_view text) {
     if (text.size() > 2 && (text.front() == '[' || text.front() == '{')) {
         Type type;
         type.kind = text.front() == '[' ? Type::Kind::list : Type::Kind::map;
+        if (type.kind == Type::Kind::list) type.description = "a list";
         type.element = parse_type(text.substr(1, text.size() - 2));
         return &storage_.emplace_back(std::move(type));
     }
@@ -263,37 +231,31 @@ void check_shape(const Node& node, const Type& type, std::string_view path, Mark
             out.warning(mark, std::string(path), "has no value and is ignored");
         return;
     }
-    switch (type.kind) {
-        case Type::Kind::any:
-            return;
-        case Type::Kind::list:
-            if (!node.is_list())
-                return out.error(mark, std::string(path), fmt::format("expected a list, found {}", describe(node)));
-            for (std::size_t i = 0; i < node.items.size(); ++i) {
-                const auto& item = node.items[i];
-                if (item.is_null() && type.element->kind != Type::Kind::any) {
-                    out.error(item.mark, join_path(path, i), "an item without a value");
-                } else {
-                    check_shape(item, *type.element, join_path(path, i), mark, out, unknown_field);
-                }
+    if (type.kind == Type::Kind::any) return;
+    const bool has_keys = type.kind == Type::Kind::map || type.kind == Type::Kind::object;
+    const auto expected = has_keys                        ? Node::Kind::map
+                          : type.kind == Type::Kind::list ? Node::Kind::list
+                                                          : Node::Kind::scalar;
+    if (node.kind != expected)
+        return out.error(mark, std::string(path),
+                         fmt::format("expected {}, found {}", type.description, describe(node)));
+    if (node.is_scalar()) return check_scalar(node, type, path, out);
+    if (node.is_list()) {
+        for (std::size_t i = 0; i < node.items.size(); ++i) {
+            const auto& item = node.items[i];
+            if (item.is_null() && type.element->kind != Type::Kind::any) {
+                out.error(item.mark, join_path(path, i), "an item without a value");
+            } else {
+                check_shape(item, *type.element, join_path(path, i), mark, out, unknown_field);
             }
-            return;
-        case Type::Kind::map:
-            if (!node.is_map())
-                return out.error(mark, std::string(path), fmt::format("expected a map, found {}", describe(node)));
-            for (const auto& entry : node.entries)
-                check_shape(entry.value, *type.element, join_path(path, entry.key), entry.mark, out, unknown_field);
-            return;
-        case Type::Kind::object:
-            break;
-        default:
-            if (!node.is_scalar())
-                return out.error(mark, std::string(path),
-                                 fmt::format("expected {}, found {}", describe(type.kind), describe(node)));
-            return check_scalar(node, type, path, out);
+        }
+        return;
     }
-    if (!node.is_map())
-        return out.error(mark, std::string(path), fmt::format("expected a map, found {}", describe(node)));
+    if (type.kind == Type::Kind::map) {
+        for (const auto& entry : node.entries)
+            check_shape(entry.value, *type.element, join_path(path, entry.key), entry.mark, out, unknown_field);
+        return;
+    }
     std::vector<std::string> known;
     for (const auto& field : type.fields) known.push_back(field.name);
     for (const auto& entry : node.entries) {

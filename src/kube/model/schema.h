@@ -19,7 +19,6 @@ struct Type {
     enum class Kind : std::uint8_t {
         string,
         integer,
-        number,
         boolean,
         quantity,
         int_or_string,
@@ -30,9 +29,10 @@ struct Type {
         object
     };
     Kind kind = Kind::any;
-    std::string name;               ///< of an object
-    const Type* element = nullptr;  ///< of a map or list
-    std::vector<Field> fields;      ///< of an object
+    std::string_view description = "a map";  ///< what a message says is expected
+    std::string name;                        ///< of an object
+    const Type* element = nullptr;           ///< of a map or list
+    std::vector<Field> fields;               ///< of an object
 
     const Field* field(std::string_view field_name) const;
 };

@@ -4,6 +4,7 @@
 #include <array>
 #include <charconv>
 #include <map>
+#include <span>
 
 #include <fmt/format.h>
 
@@ -550,6 +551,33 @@ struct Scale {
     std::string_view suffix;
     double factor;
 };
+constexpr std::array kTimes{Scale{"ns", 1e-6}, Scale{"us", 1e-3}, Scale{"ms", 1},    Scale{"s", 1e3},
+                            Scale{"m", 6e4},   Scale{"h", 3.6e6}, Scale{"d", 8.64e7}};
+constexpr std::array kSizes{Scale{"B", 1}, Scale{"KiB", 1024}, Scale{"MiB", 1048576}, Scale{"GiB", 1073741824}};
+constexpr std::array kRates{Scale{"B/s", 1}, Scale{"KiB/s", 1024}, Scale{"MiB/s", 1048576}};
+
+/// A Unit's own scale, and those that a value may be written in.
+struct UnitScales {
+    Unit unit;
+    Scale own;
+    std::span<const Scale> accepted;
+};
+constexpr std::array kUnitScales{
+    UnitScales{Unit::none, {"", 1}, {}},
+    UnitScales{Unit::ms, {"ms", 1}, kTimes},
+    UnitScales{Unit::seconds, {"s", 1e3}, kTimes},
+    UnitScales{Unit::minutes, {"m", 6e4}, kTimes},
+    UnitScales{Unit::kib, {"KiB", 1024}, kSizes},
+    UnitScales{Unit::mib, {"MiB", 1048576}, kSizes},
+    UnitScales{Unit::bytes, {"B", 1}, kSizes},
+    UnitScales{Unit::mib_per_second, {"MiB/s", 1048576}, kRates},
+    UnitScales{Unit::megabits, {"Mbit/s", 125000}, kRates},
+};
+static_assert(kUnitScales.size() == kEnumNames<Unit>.size());
+
+const UnitScales& scales_of(Unit unit) {
+    return *std::ranges::find(kUnitScales, unit, &UnitScales::unit);
+}
 
 }  // namespace
 
@@ -574,67 +602,20 @@ bool is_scylla_only_key(std::string_view name) {
 }
 
 std::optional<std::int64_t> to_plain_unit(std::string_view text, Unit unit) {
-    static constexpr std::array kTimes{Scale{"ns", 1e-6}, Scale{"us", 1e-3}, Scale{"ms", 1},    Scale{"s", 1e3},
-                                       Scale{"m", 6e4},   Scale{"h", 3.6e6}, Scale{"d", 8.64e7}};
-    static constexpr std::array kSizes{Scale{"B", 1}, Scale{"KiB", 1024}, Scale{"MiB", 1048576},
-                                       Scale{"GiB", 1073741824}};
-    static constexpr std::array kRates{Scale{"B/s", 1}, Scale{"KiB/s", 1024}, Scale{"MiB/s", 1048576}};
     double value = 0;
     const auto result = std::from_chars(text.data(), text.data() + text.size(), value);
     if (result.ec != std::errc()) return std::nullopt;
     const std::string_view suffix(result.ptr, static_cast<std::size_t>(text.data() + text.size() - result.ptr));
-    const auto scaled = [&](const auto& scales, double per) -> std::optional<std::int64_t> {
-        for (const auto& scale : scales) {
-            const double out = value * scale.factor / per;
-            if (scale.suffix == suffix && out > -9e15 && out < 9e15) return static_cast<std::int64_t>(out);
-        }
-        return std::nullopt;
-    };
-    switch (unit) {
-        case Unit::none:
-            return std::nullopt;
-        case Unit::ms:
-            return scaled(kTimes, 1);
-        case Unit::seconds:
-            return scaled(kTimes, 1e3);
-        case Unit::minutes:
-            return scaled(kTimes, 6e4);
-        case Unit::kib:
-            return scaled(kSizes, 1024);
-        case Unit::mib:
-            return scaled(kSizes, 1048576);
-        case Unit::bytes:
-            return scaled(kSizes, 1);
-        case Unit::mib_per_second:
-            return scaled(kRates, 1048576);
-        case Unit::megabits:
-            return scaled(kRates, 125000);
+    const auto& scales = scales_of(unit);
+    for (const auto& scale : scales.accepted) {
+        const double out = value * scale.factor / scales.own.factor;
+        if (scale.suffix == suffix && out > -9e15 && out < 9e15) return static_cast<std::int64_t>(out);
     }
     return std::nullopt;
 }
 
 std::string with_unit(std::int64_t value, Unit unit) {
-    switch (unit) {
-        case Unit::none:
-            return fmt::format("{}", value);
-        case Unit::ms:
-            return fmt::format("{}ms", value);
-        case Unit::seconds:
-            return fmt::format("{}s", value);
-        case Unit::minutes:
-            return fmt::format("{}m", value);
-        case Unit::kib:
-            return fmt::format("{}KiB", value);
-        case Unit::mib:
-            return fmt::format("{}MiB", value);
-        case Unit::bytes:
-            return fmt::format("{}B", value);
-        case Unit::mib_per_second:
-            return fmt::format("{}MiB/s", value);
-        case Unit::megabits:
-            return fmt::format("{}Mbit/s", value);
-    }
-    return {};
+    return fmt::format("{}{}", value, scales_of(unit).own.suffix);
 }
 
 }  // namespace penumbra::kube

@@ -27,30 +27,15 @@ bool needs_quotes(std::string_view text) {
 
 /// JSON's quoting, which YAML's double quotes understand too.
 std::string quoted(std::string_view text) {
+    constexpr std::string_view kEscaped = "\"\\\n\r\t", kLetters = "\"\\nrt";
     std::string out = "\"";
     for (const char c : text) {
-        switch (c) {
-            case '"':
-                out += "\\\"";
-                break;
-            case '\\':
-                out += "\\\\";
-                break;
-            case '\n':
-                out += "\\n";
-                break;
-            case '\r':
-                out += "\\r";
-                break;
-            case '\t':
-                out += "\\t";
-                break;
-            default:
-                if (static_cast<unsigned char>(c) < 0x20 || c == 0x7f) {
-                    out += fmt::format("\\u{:04x}", static_cast<unsigned char>(c));
-                } else {
-                    out += c;
-                }
+        if (const auto at = kEscaped.find(c); at != std::string_view::npos) {
+            out += {'\\', kLetters[at]};
+        } else if (static_cast<unsigned char>(c) < 0x20 || c == 0x7f) {
+            out += fmt::format("\\u{:04x}", static_cast<unsigned char>(c));
+        } else {
+            out += c;
         }
     }
     return out += '"';
