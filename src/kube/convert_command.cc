@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "base/output_file.h"
+#include "base/plural.h"
 #include "kube/command.h"
 #include "kube/manifests/output.h"
 #include "kube/manifests/planned.h"
@@ -235,6 +236,12 @@ bool verify_own_output(const std::string& text, std::ostream& err) {
     return false;
 }
 
+std::vector<Fix> fix_input(Input& input, const ConvertOptions& options) {
+    std::vector<Fix> fixes;
+    for (auto& manifest : input.manifests) std::ranges::move(apply_fixes(manifest, options), std::back_inserter(fixes));
+    return fixes;
+}
+
 int convert(Arguments& a, std::span<const std::string_view> args, std::istream& in, std::ostream& out,
             std::ostream& err) {
     const auto usage = [&](const Error& problem) {
@@ -260,14 +267,7 @@ int convert(Arguments& a, std::span<const std::string_view> args, std::istream& 
         }
         auto input = read_input(file, std::move(text).value());
         const bool readable = input.diagnostics.errors() == 0;
-        std::vector<Fix> fixes;
-        if (a.fix && readable) {
-            for (auto& manifest : input.manifests) {
-                auto more = apply_fixes(manifest, a.options);
-                fixes.insert(fixes.end(), more.begin(), more.end());
-            }
-            err << render_fixes(file, fixes);
-        }
+        if (a.fix && readable) err << render_fixes(file, fix_input(input, a.options));
         validate(input, a.check ? Purpose::check : Purpose::convert);
         err << input.diagnostics.render(input.source);
         if (input.diagnostics.errors() > 0) {
@@ -275,14 +275,9 @@ int convert(Arguments& a, std::span<const std::string_view> args, std::istream& 
             if (!a.fix && readable) {
                 // Offer what was meant, when we know it: a dry run of the repair on a copy.
                 auto copy = read_input(file, input.source);
-                std::vector<Fix> offered;
-                for (auto& manifest : copy.manifests) {
-                    auto more = apply_fixes(manifest, a.options);
-                    offered.insert(offered.end(), more.begin(), more.end());
-                }
-                if (!offered.empty()) {
-                    err << fmt::format("\n--fix would make {} change{}; --fix --check shows the result:\n",
-                                       offered.size(), offered.size() == 1 ? "" : "s");
+                if (const auto offered = fix_input(copy, a.options); !offered.empty()) {
+                    err << fmt::format("\n--fix would make {}; --fix --check shows the result:\n",
+                                       plural(offered.size(), "change"));
                     for (const auto& fix : offered) err << fmt::format("  {}: {}\n", fix.path, fix.what);
                 }
             }
@@ -305,8 +300,7 @@ int convert(Arguments& a, std::span<const std::string_view> args, std::istream& 
             objects += static_cast<std::size_t>(
                 std::ranges::count_if(input.manifests, [](const Manifest& manifest) { return manifest.type; }));
         }
-        if (!a.fix && !a.quiet)
-            err << fmt::format("{} object{} checked, no errors\n", objects, objects == 1 ? "" : "s");
+        if (!a.fix && !a.quiet) err << plural(objects, "object") << " checked, no errors\n";
         return static_cast<int>(Exit::ok);
     }
     Outcome outcome;

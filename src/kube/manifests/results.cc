@@ -62,13 +62,10 @@ bool Results::shares_node_config(Node& object, Report& report) {
     // A NodeConfig has no namespace, so two clusters of one name in different clouds would overwrite each other's.
     if (const auto free = free_name(object); free != text_at(object, "metadata.name")) {
         object["metadata"].set("name", Node::string(free));
-        report.add({Verdict::added,
-                    {},
-                    {},
-                    {},
-                    "NodeConfig metadata.name",
-                    free,
-                    "another cluster's NodeConfig has the default name and a different disk setup"});
+        report.add({.verdict = Verdict::added,
+                    .to = "NodeConfig metadata.name",
+                    .now = free,
+                    .why = "another cluster's NodeConfig has the default name and a different disk setup"});
     }
     node_configs_.push_back(objects_.size());
     return false;
@@ -82,15 +79,12 @@ void Results::add(Conversion& conversion) {
             objects_.push_back(std::move(object));
         } else if (!objects_[there->second].same(object)) {  // the same content, such as a Namespace's, is needed once
             const auto what = fmt::format("{} {}", text_at(object, "kind"), text_at(object, "metadata.name"));
-            conversion.report.add(
-                {Verdict::decision,
-                 {},
-                 {},
-                 {},
-                 what,
-                 "left out",
-                 "an earlier cluster in this input has an object with the same name and different content. Convert the "
-                 "clusters into separate namespaces (--namespace), or rename one"});
+            conversion.report.add({.verdict = Verdict::decision,
+                                   .to = what,
+                                   .now = "left out",
+                                   .why = "an earlier cluster in this input has an object with the same name and "
+                                          "different content. Convert the "
+                                          "clusters into separate namespaces (--namespace), or rename one"});
         }
     }
     conversion.objects.clear();

@@ -154,14 +154,13 @@ class Planner {
             fmt::format("{} vCPU and {} TB of disk; free up to {} vCPU and {} TB for the whole organisation ({})",
                         number(vcpu), number(disk), number(prices().licence_free_vcpu),
                         number(prices().licence_free_disk_tb), prices().licence_source);
-        licence_free_low_ = fits(vcpu.low, disk.low);
+        plan_.licence_free_at_low_end = fits(vcpu.low, disk.low);
         licence_free_high_ = fits(vcpu.high, disk.high);
         licence_vcpu_ = vcpu;
-        plan_.licence_free_at_low_end = licence_free_low_;
         if (licence_free_high_) {
             plan_.licence.push_back("Fits the free tier: " + what +
                                     ". Other ScyllaDB clusters of the organisation count too.");
-        } else if (licence_free_low_) {
+        } else if (plan_.licence_free_at_low_end) {
             plan_.licence.push_back("Fits the free tier at the low end only: " + what + ".");
         } else {
             plan_.licence.push_back("Does not fit the free tier: " + what +
@@ -249,7 +248,7 @@ class Planner {
                 licence_cost = Range(0);
                 line("ScyllaDB licence", Range(0), licence_cost, "free tier");
             } else if (in().licence_per_vcpu) {
-                licence_cost = Range(licence_free_low_ ? 0 : licence_vcpu_.low * *in().licence_per_vcpu,
+                licence_cost = Range(plan_.licence_free_at_low_end ? 0 : licence_vcpu_.low * *in().licence_per_vcpu,
                                      licence_vcpu_.high * *in().licence_per_vcpu);
                 line("ScyllaDB licence", Range(0), licence_cost,
                      fmt::format("{} vCPU x {} a year", number(licence_vcpu_), money_(*in().licence_per_vcpu)));
@@ -446,7 +445,7 @@ class Planner {
     Plan plan_;
     Money money_;
     std::optional<InstanceType> proxy_;
-    bool licence_free_low_ = false, licence_free_high_ = false;
+    bool licence_free_high_ = false;
     Range licence_vcpu_;
 };
 

@@ -325,17 +325,8 @@ std::string sentence(std::string text) {
     return text;
 }
 
-std::string verdict_class(Support support) {
-    switch (support) {
-        case Support::supported:
-            return "supported";
-        case Support::contradicted:
-            return "contradicted";
-        case Support::uncertain:
-        case Support::no_inputs:
-            return "open";
-    }
-    return "open";
+std::string_view verdict_class(Support support) {
+    return support == Support::supported || support == Support::contradicted ? to_string(support) : "open";
 }
 
 std::string cost_table(const Plan& plan, const Costs& costs) {

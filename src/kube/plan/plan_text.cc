@@ -231,7 +231,6 @@ Node plan_json(const Plan& plan) {
         target.set("rf", Node::integer(in.workload.rf));
     }
     root.set("stored_bytes_today", range_node(in.workload.stored_bytes_today()));
-    root.set("stored_bytes", range_node(in.workload.stored_bytes()));
     Node& verdicts = root.set("verdicts", Node::list());
     for (const auto& verdict : plan.verdicts) {
         Node& node = verdicts.push(Node::map());

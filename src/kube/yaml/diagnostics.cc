@@ -41,7 +41,7 @@ void Diagnostics::add(Severity severity, Mark mark, std::string path, std::strin
     // A file of a million mistakes needs no million lines; past this many nobody reads on.
     constexpr std::size_t kMost = 1000;
     if (all_.size() >= kMost) return;
-    all_.push_back({severity, file_, mark, std::move(path), std::move(message), std::move(help)});
+    all_.push_back({severity, mark, std::move(path), std::move(message), std::move(help)});
 }
 
 void Diagnostics::error(Mark mark, std::string path, std::string message, std::string help) {
@@ -75,8 +75,8 @@ std::string Diagnostics::render(std::string_view source) const {
         const bool repeated = before && same(before, d);
         before = d;
         if (repeated) continue;
-        out += d->mark.line > 0 ? fmt::format("{}:{}:{}: ", d->file, d->mark.line, d->mark.column)
-                                : fmt::format("{}: ", d->file);
+        out += d->mark.line > 0 ? fmt::format("{}:{}:{}: ", file_, d->mark.line, d->mark.column)
+                                : fmt::format("{}: ", file_);
         out += fmt::format("{}: {}{}{}\n", to_string(d->severity), d->path, d->path.empty() ? "" : ": ", d->message);
         if (d->mark.line > 0) {
             auto line = line_of(source, d->mark.line);

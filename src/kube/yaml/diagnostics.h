@@ -14,7 +14,6 @@ std::string_view to_string(Severity severity);
 /// Something to say about a place in a file. `help` is what to do about it.
 struct Diagnostic {
     Severity severity = Severity::error;
-    std::string file;
     Mark mark;
     std::string path;  ///< the field, such as spec.datacenter.racks[0].members
     std::string message;
@@ -33,7 +32,6 @@ class Diagnostics {
 
     const std::vector<Diagnostic>& all() const { return all_; }
     std::size_t errors() const;
-    const std::string& file() const { return file_; }
 
     /// `file:line:column: error: path: message`, the source line with a caret, and the help, sorted by place.
     std::string render(std::string_view source) const;
