@@ -492,7 +492,7 @@ def _wide(write: Writer, rng: random.Random) -> None:
 @shape("names",
        'CREATE TABLE {ks}."MixedCase" ("Tenant" int, ' + f"{TENANT} uuid, "
        '"select" int, "from" text, "a b" int, "quote""d" text, "Ü" int, "1st" int, "order" int static, key int, '
-       'ttl int, "writetime" int, "token" int, value int, "values" int, '
+       'ttl int, "writetime" int, "token" int, value int, "values" int, "true" int, '
        f'PRIMARY KEY (("Tenant", {TENANT}), "select"))',
        f'CREATE TABLE {{ks}}."table" ({TENANT} uuid, "primary" int, "where" int, PRIMARY KEY ({TENANT}, "primary"))')
 def _names(write: Writer, rng: random.Random) -> None:
@@ -500,7 +500,7 @@ def _names(write: Writer, rng: random.Random) -> None:
         write.insert('"MixedCase"', {
             '"Tenant"': i32(n), TENANT: write.tenant, '"select"': i32(1), '"from"': text("f"), '"a b"': i32(2),
             '"quote""d"': text("q"), '"Ü"': i32(3), '"1st"': i32(4), '"order"': i32(5), "key": i32(6), "ttl": i32(7),
-            '"writetime"': i32(8), '"token"': i32(9), "value": i32(10), '"values"': i32(11)})
+            '"writetime"': i32(8), '"token"': i32(9), "value": i32(10), '"values"': i32(11), '"true"': i32(12)})
         write.insert('"table"', {TENANT: write.tenant, '"primary"': i32(n), '"where"': i32(n)})
 
 

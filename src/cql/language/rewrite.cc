@@ -161,8 +161,8 @@ std::string with_positional_markers(std::string_view text) {
 }
 
 std::string identifier(std::string_view name) {
-    // These are literals, or reserved in some version of Cassandra (ReservedKeywords.java) or ScyllaDB (Cql.g).
-    const bool bare = is_bare_name(name) && !is_among(name, {"false", "true", "inet", "one", "password", "quorum"});
+    // These are reserved in some version of Cassandra (ReservedKeywords.java) or ScyllaDB (Cql.g).
+    const bool bare = is_bare_name(name) && !is_among(name, {"inet", "one", "password", "quorum"});
     return bare ? std::string(name) : enquote(name, '"');
 }
 

@@ -388,7 +388,7 @@ std::string to_cql(const DataType& type) {
 }
 
 bool is_bare_name(std::string_view name) {
-    // The reserved words of Cassandra 3.11 to 5.0 and of ScyllaDB, put together (CQL-FACTS 8). Sorted.
+    // The reserved words of Cassandra 3.11 to 5.0 and of ScyllaDB, and the words that are literals. Sorted.
     static constexpr auto kReserved = std::to_array<std::string_view>({
         "add",
         "allow",
@@ -411,6 +411,7 @@ bool is_bare_name(std::string_view name) {
         "drop",
         "entries",
         "execute",
+        "false",
         "from",
         "full",
         "grant",
@@ -436,6 +437,7 @@ bool is_bare_name(std::string_view name) {
         "or",
         "order",
         "primary",
+        "prune",
         "rename",
         "replace",
         "revoke",
@@ -448,6 +450,7 @@ bool is_bare_name(std::string_view name) {
         "table",
         "to",
         "token",
+        "true",
         "truncate",
         "unlogged",
         "unset",
@@ -465,7 +468,7 @@ bool is_bare_name(std::string_view name) {
 }
 
 std::string quote_identifier(std::string_view name) {
-    return is_bare_name(name) && name != "prune" ? std::string(name) : enquote(name, '"');
+    return is_bare_name(name) ? std::string(name) : enquote(name, '"');
 }
 
 }  // namespace penumbra::cql

@@ -94,7 +94,7 @@ TEST(Type, AUserTypeWithTheNameOfANativeOneIsQuoted) {
 
 TEST(Identifier, IsQuotedOnlyWhereItMustBe) {
     EXPECT_EQ(quote_identifier("plain_1"), "plain_1");
-    for (const auto* name : {"Select", "select", "from", "token", "a b", "", "1a", "_a", "ü"}) {
+    for (const auto* name : {"Select", "select", "from", "token", "true", "false", "a b", "", "1a", "_a", "ü"}) {
         EXPECT_EQ(quote_identifier(name), "\"" + std::string(name) + "\"");
     }
     EXPECT_EQ(quote_identifier("a\"b"), "\"a\"\"b\"");
