@@ -152,6 +152,11 @@ std::string spending_chart(const Money& money, const Costs& costs, double move_m
     return out + "</svg>";
 }
 
+/// For sums that go into the markup as they are. The currency is a text of the price file.
+Money html_money(const Plan& plan) {
+    return Money(escape_html(plan.prices.currency));
+}
+
 std::string priced(const Money& money, const std::optional<Range>& range) {
     return range ? money(*range) : "not priced";
 }
@@ -315,7 +320,7 @@ std::string charts(const Plan& plan) {
                    "<figure><figcaption>Spent so far, {}: <b style=\"color:var(--today)\">staying (dashed)</b> and <b "
                    "style=\"color:var(--scylla)\">moving</b>, both running at first</figcaption>",
                    escape_html(costs->basis.name)) +
-               spending_chart(money, *costs, plan.inputs.move_months) + "</figure>";
+               spending_chart(html_money(plan), *costs, plan.inputs.move_months) + "</figure>";
     }
     return out + "</div></div>";
 }
@@ -330,7 +335,7 @@ std::string_view verdict_class(Support support) {
 }
 
 std::string cost_table(const Plan& plan, const Costs& costs) {
-    const Money money(plan.prices.currency);
+    const auto money = html_money(plan);
     const auto& in = plan.inputs;
     std::string out;
     out += fmt::format(
@@ -361,7 +366,7 @@ std::string cost_table(const Plan& plan, const Costs& costs) {
 
 std::string plan_html(const Plan& plan) {
     const auto& in = plan.inputs;
-    const Money money(plan.prices.currency);
+    const auto money = html_money(plan);
     std::string out =
         "<!doctype html>\n<html lang=\"en\"><head><meta charset=\"utf-8\"><meta name=\"viewport\" "
         "content=\"width=device-width,initial-scale=1\">\n<title>Cassandra to ScyllaDB: sizing and cost</title>\n";

@@ -176,6 +176,19 @@ TEST(Plan, WhatUsersWriteIsTextOnThePage) {
     EXPECT_THAT(bad.out, Not(HasSubstr("<b>AWS")));
 }
 
+TEST(Plan, TheCurrencyIsTextOnThePage) {
+    std::string prices(builtin_prices().text);
+    prices.replace(prices.find("currency: USD"), 13, "currency: <u>");
+    const auto ran = run(
+        "penumbra plan --prices - --format html --reads 20k --writes 5k --data 1TB --current-nodes 12 "
+        "--current-type m5.2xlarge",
+        prices);
+    ASSERT_EQ(ran.status, 0) << ran.err;
+    EXPECT_THAT(ran.out, HasSubstr("&lt;u&gt;"));
+    EXPECT_THAT(ran.out, Not(HasSubstr("<u>")));
+    EXPECT_THAT(ran.out, Not(HasSubstr("&amp;lt;")));
+}
+
 TEST(Plan, AVerdictNamesTheRuleThatRefutesTheClaim) {
     const auto ran =
         run("penumbra plan --reads 15k..25k --writes 6k --data 1.2TB --peak-factor 2 --growth 20% --target-nodes 3 "
