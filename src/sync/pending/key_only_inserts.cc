@@ -6,6 +6,7 @@
 
 #include "cql/language/parser.h"
 #include "cql/protocol/requests.h"
+#include "sync/pending/effect.h"
 #include "sync/pending/owed_picture.h"
 
 namespace penumbra::sync {
@@ -85,6 +86,20 @@ KeyOnlyInserts find_key_only_inserts(BytesView payload, const cql::Schema& schem
         }
     }
     return inserts;
+}
+
+Task<Status> append_key_only_inserts(journal::Journal* journal, journal::EntryInfo entry, const KeyOnlyInserts* inserts,
+                                     Observations* observations) {
+    if (inserts->lost_ttl) {
+        observations->add(Observation::lost_ttls_of(routing::ScopeId(entry.scope)),
+                          entry.appended_at / 1'000'000 + *inserts->lost_ttl + 1);
+    }
+    for (const auto& payload : inserts->payloads) {
+        // The TTL counts from the time of the client's write.
+        AWAIT_VALUE(const auto id, append_entry(journal, entry.stream, entry.scope, payload, entry.appended_at));
+        journal->release(id);
+    }
+    co_return ok();
 }
 
 }  // namespace penumbra::sync

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "cql/schema/schema.h"
+#include "journal/journal.h"
 #include "sync/evidence/observations.h"
 #include "sync/pending/owed_write.h"
 
@@ -26,5 +27,8 @@ struct KeyOnlyInserts {
 
 /// A resync and a malformed payload have none.
 KeyOnlyInserts find_key_only_inserts(BytesView payload, const cql::Schema& schema, const Observations& observations);
+/// Makes each INSERT of `entry` pending by itself, and records the TTL of those that cannot be sent alone as lost.
+Task<Status> append_key_only_inserts(journal::Journal* journal, journal::EntryInfo entry, const KeyOnlyInserts* inserts,
+                                     Observations* observations);
 
 }  // namespace penumbra::sync

@@ -34,10 +34,11 @@ struct QueuedItem {
     std::optional<Acceptance> acceptance = {};  ///< by the primary, of an unconfirmed write
     ListTimes list_times = {};                  ///< of the elements that were left out
     ResyncMark mark = {};
-    journal::EntryId barrier = {};  ///< Statements from this id on are younger than the writes that `mark` stands for.
-    bool is_probed = false;         ///< since `mark`
-    bool is_half_done = false;      ///< An entry keeps its rows at risk.
-    bool may_expire_late = false;   ///< A follow-up covers the TTLs of its unconfirmed attempts.
+    journal::EntryId barrier = {};   ///< Statements from this id on are younger than the writes that `mark` stands for.
+    bool is_probed = false;          ///< since `mark`
+    bool is_half_done = false;       ///< An entry keeps its rows at risk.
+    bool may_expire_late = false;    ///< A follow-up covers the TTLs of its unconfirmed attempts.
+    bool has_split_inserts = false;  ///< Its KeyOnlyInserts are entries of their own.
     std::optional<SteadyTime> overdue_since = {};  ///< A key-only row is still there after its expiry.
     std::shared_ptr<Checkpoint> checkpoint = {};   ///< of a range
 };

@@ -343,18 +343,9 @@ Task<StepOutcome> Resyncer::judge(const Target* target, const Result<Report>* re
         auto why = describe_refusals(rows, report);
         co_return cql::reports_unknown_name(why) ? await_schema(rows, why) : StepOutcome{OutcomeKind::refused, why};
     }
-    if (const auto& seen = *context_.evidence.observations; may_renew_marker(target->shape->table(), report, seen)) {
-        const auto& item = target->step.item();
-        auto& progress = target->step.queued->progress;
-        if (progress.delivery == ItemProgress::Delivery::refused && !INJECT("sync.resync_refused_renewal"))
-            co_return StepOutcome{OutcomeKind::refused, progress.error};
-        if (item.kind == Item::Kind::mutation && progress.delivery == ItemProgress::Delivery::unsent &&
-            !progress.renews_marker && !INJECT("sync.resync_old_renewal")) {
-            const auto payload = context_.journal.read(item.id());
-            if (!payload) co_return outcome_of(payload.error());
-            progress.renews_marker = find_key_only_inserts(payload.value(), *target->schemas.from, seen).is_whole_write;
-            if (progress.renews_marker) co_return StepOutcome{OutcomeKind::not_yet};
-        }
+    if (may_renew_marker(target->shape->table(), report, *context_.evidence.observations)) {
+        auto renewed = co_await renew_markers(target);
+        if (renewed.kind != OutcomeKind::done) co_return renewed;
     }
     if (report.repaired >= report.differences) co_return StepOutcome{};
     if (findings.awaits_primary || findings.expires_now)
@@ -366,6 +357,30 @@ Task<StepOutcome> Resyncer::judge(const Target* target, const Result<Report>* re
         co_return StepOutcome{OutcomeKind::not_yet, {}, std::min<Nanos>(ahead, Seconds(1))};
     // The row was written again meanwhile, or has a timestamp that no write can lower.
     co_return outcome_of(Error(Errc::conflict, "differences remain after the repair"));
+}
+
+/// A resync has replaced a statement, and has found a key-only row that the statement may have INSERTed again.
+Task<StepOutcome> Resyncer::renew_markers(const Target* target) {
+    auto& queued = *target->step.queued;
+    const auto& item = *queued.item;
+    auto& progress = queued.progress;
+    if (progress.delivery == ItemProgress::Delivery::refused && !INJECT("sync.resync_refused_renewal"))
+        co_return StepOutcome{OutcomeKind::refused, progress.error};
+    const bool is_unsent = (item.kind == Item::Kind::mutation || item.kind == Item::Kind::list_write) &&
+                           progress.delivery == ItemProgress::Delivery::unsent;
+    if (!is_unsent || progress.renews_marker || queued.has_split_inserts || INJECT("sync.resync_old_renewal"))
+        co_return StepOutcome{};
+    const auto payload = context_.journal.read(item.id());
+    if (!payload) co_return outcome_of(payload.error());
+    auto* observations = context_.evidence.observations.get();
+    const auto inserts = find_key_only_inserts(payload.value(), *target->schemas.from, *observations);
+    progress.renews_marker = inserts.is_whole_write;
+    if (progress.renews_marker) co_return StepOutcome{OutcomeKind::not_yet};
+    if (INJECT("sync.resync_renewal_in_batch")) co_return StepOutcome{};
+    // The other statements of the batch could restore deleted data, so the INSERTs go on alone.
+    const auto split = co_await append_key_only_inserts(&context_.journal, item.entry, &inserts, observations);
+    queued.has_split_inserts = split.has_value();
+    co_return split ? StepOutcome{} : StepOutcome{OutcomeKind::outage, to_string(split.error())};
 }
 
 /// The replica may have a write that the others lack.

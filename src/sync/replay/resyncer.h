@@ -50,6 +50,7 @@ class Resyncer {
     Task<StepOutcome> probe(const Target* target);
     Task<StepOutcome> compare_rows(const Target* target);
     Task<StepOutcome> judge(const Target* target, const Result<Report>* result, Findings findings);
+    Task<StepOutcome> renew_markers(const Target* target);
     Task<void> await_replica(const Target* target);
     Task<void> keep_at_risk(const Target* target);
     Task<void> resync_partition(const Target* target);

@@ -708,8 +708,9 @@ TEST(Expiry, AlsoIfTheLockWasCopiedAndHasExpiredOnTheShadow) {
     });
 }
 
-TEST(Expiry, ARenewalThatIsOlderThanTheGraceLivesOnTheShadow) {
-    Scenario::play({}, [](Scenario& scenario) {
+/// `renew` INSERTs the locks 1 and 2 with a TTL of 300 s. It stays pending for longer than gc_grace_seconds.
+void renew_beyond_the_grace(void (*renew)(Scenario&)) {
+    Scenario::play({}, [renew](Scenario& scenario) {
         move_locks(scenario, 0, 0, Phase::shadow_sync);
         scenario.world().explain_differences();
         ASSERT_TRUE(Client(scenario.deployment().contact_points())
@@ -717,9 +718,8 @@ TEST(Expiry, ARenewalThatIsOlderThanTheGraceLivesOnTheShadow) {
         insert_lock(scenario, 1, 120);
         scenario.set_links(Side::target, network::cut);
         std::this_thread::sleep_for(Seconds(10));
-        insert_lock(scenario, 1, 300);
-        insert_lock(scenario, 2, 300);
-        write_lock(scenario, "DELETE FROM shop.locks", "= 2");
+        renew(scenario);
+        write_lock(scenario, "DELETE FROM shop.locks", "IN (2, 3)");
         std::this_thread::sleep_for(Seconds(20));
         scenario.set_links(Side::target, network::open);
         Scenario::await("the replay", Seconds(60), [&] { return scenario.migration("acme").pending == 0; });
@@ -730,6 +730,23 @@ TEST(Expiry, ARenewalThatIsOlderThanTheGraceLivesOnTheShadow) {
         EXPECT_EQ(target.read("SELECT name FROM shop.locks").value().print(), "(1)");
         std::this_thread::sleep_for(Seconds(170));
         EXPECT_EQ(rows_on_target(scenario), 0U);
+    });
+}
+
+TEST(Expiry, ARenewalThatIsOlderThanTheGraceLivesOnTheShadow) {
+    renew_beyond_the_grace([](Scenario& scenario) {
+        insert_lock(scenario, 1, 300);
+        insert_lock(scenario, 2, 300);
+    });
+}
+
+TEST(Expiry, AlsoInABatchWithOtherStatements) {
+    renew_beyond_the_grace([](Scenario& scenario) {
+        Client client(scenario.deployment().contact_points());
+        ASSERT_TRUE(client.execute(
+            {"BEGIN UNLOGGED BATCH INSERT INTO shop.locks (tenant_id, name) VALUES ('acme', 1) USING TTL 300; "
+             "INSERT INTO shop.locks (tenant_id, name) VALUES ('acme', 2) USING TTL 300; "
+             "UPDATE shop.locks SET owner = 1 WHERE tenant_id = 'acme' AND name = 3; APPLY BATCH"}));
     });
 }
 
