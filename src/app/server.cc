@@ -98,7 +98,7 @@ Status Server::open_state() {
     if (store_) {
         TRY(member::dissolve_fleet(place_));
     }
-    TRY(schema_ledger_, schema::SqliteSchemaLedger::open(directory_));
+    TRY(schema_ledger_, schema::SchemaLedger::open(directory_));
     const auto undo_bytes = std::min<std::uint64_t>(settings_.undo_quota().bytes, capacities().undo_bytes);
     TRY(undo_log_, sync::UndoLog::open(directory_, {undo_bytes, settings_.undo_retention(), &clock_}));
     evidence_.undo = undo_log_.get();

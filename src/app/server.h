@@ -127,7 +127,7 @@ class Server {
     std::optional<control::StateStore> store_;  ///< of a single process, until its workflow has it
     std::unique_ptr<WriteKeeper> write_keeper_;
     std::unique_ptr<FleetNode> fleet_;
-    std::unique_ptr<schema::SqliteSchemaLedger> schema_ledger_;
+    std::unique_ptr<schema::SchemaLedger> schema_ledger_;
     std::unique_ptr<sync::UndoLog> undo_log_;
     sync::Evidence evidence_;
     std::optional<control::KnownClusters> known_clusters_;

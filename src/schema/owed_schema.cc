@@ -11,6 +11,7 @@
 #include "cql/names/renamed_text.h"
 #include "runtime/async.h"
 #include "schema/role_change.h"
+#include "schema/schema_ledger.h"
 
 namespace penumbra::schema {
 

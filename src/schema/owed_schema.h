@@ -35,28 +35,7 @@ SchemaObject subject_of(const cql::Statement& statement, std::string_view keyspa
 /// The rows that a cluster must not serve while it lacks the change.
 std::optional<routing::ClosedTable> closure_of(const OwedSchemaChange& change);
 
-/// A table as it was seen last. Made again, or with a column that was added again, it has another `identity`.
-struct SeenTable {
-    routing::Side side = routing::Side::source;
-    std::string keyspace;
-    std::string name;
-    std::string identity;  ///< empty: it is gone
-};
-
-/// Where that outlives the process. Called on any shard; each call is on disk when it returns.
-class SchemaLedger {
-  public:
-    virtual ~SchemaLedger() = default;
-    virtual Task<Result<std::vector<OwedSchemaChange>>> changes() = 0;
-    /// By its id: a new one, or another state of one that is there.
-    virtual Task<Status> put(OwedSchemaChange change) = 0;
-    virtual Task<Status> remove(std::uint64_t id) = 0;
-    virtual Task<Result<std::vector<SeenTable>>> tables() = 0;
-    virtual Task<Status> put_tables(std::vector<SeenTable> tables) = 0;
-    /// The latest one of each object.
-    virtual Task<Result<std::vector<Removal>>> removals() = 0;
-    virtual Task<Status> put_removal(Removal removal) = 0;
-};
+class SchemaLedger;
 
 /// The schema changes that clusters are owed, in the order in which they have to be made there. SchemaKeeper makes
 /// them. While one that concerns a migration's tables is here, `schemas_agree` is closed for it. Any shard.

@@ -13,6 +13,7 @@
 #include "routing/own_tables.h"
 #include "schema/column_drop.h"
 #include "schema/schema_agreement.h"
+#include "schema/schema_ledger.h"
 #include "schema/schema_there.h"
 
 namespace penumbra::schema {

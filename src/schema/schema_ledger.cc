@@ -4,9 +4,6 @@
 
 #include <fmt/format.h>
 
-#include "runtime/async.h"
-#include "storage/sqlite.h"
-
 namespace penumbra::schema {
 
 namespace {
@@ -26,7 +23,20 @@ Result<routing::Side> side_named(std::string_view name) {
     return fail(Errc::corrupt, fmt::format("'{}' is neither source nor target", name));
 }
 
-Result<OwedSchemaChange> read_change(storage::Database::Query& query) {
+using Query = storage::Database::Query;
+
+template <class T>
+Result<std::vector<T>> read_all(Query query, Result<T> (*read_row)(const Query&)) {
+    std::vector<T> all;
+    for (;;) {
+        TRY(const bool has_row, query.step());
+        if (!has_row) return all;
+        TRY(auto row, read_row(query));
+        all.push_back(std::move(row));
+    }
+}
+
+Result<OwedSchemaChange> read_change(const Query& query) {
     OwedSchemaChange change;
     change.id = static_cast<std::uint64_t>(query.integer(0));
     TRY(change.to, side_named(query.text(1)));
@@ -39,19 +49,6 @@ Result<OwedSchemaChange> read_change(storage::Database::Query& query) {
     TRY(change.other_table, cql::Uuid::parse(query.text(8)));
     change.creator = query.text(9);
     return change;
-}
-
-Result<std::vector<OwedSchemaChange>> read_changes(storage::Database& db) {
-    auto query = db.query(
-        "SELECT id, cluster, statement, keyspace, at, state, error, primary_table, other_table, creator FROM changes "
-        "ORDER BY id");
-    std::vector<OwedSchemaChange> all;
-    for (;;) {
-        TRY(const bool row, query.step());
-        if (!row) return all;
-        TRY(auto change, read_change(query));
-        all.push_back(std::move(change));
-    }
 }
 
 Status write_change(storage::Database& db, const OwedSchemaChange& change) {
@@ -81,19 +78,9 @@ Status add_creator_column(storage::Database& db) {
     return db.execute("ALTER TABLE changes ADD COLUMN creator TEXT NOT NULL DEFAULT ''");
 }
 
-Result<std::vector<SeenTable>> read_tables(storage::Database& db) {
-    auto query = db.query("SELECT cluster, keyspace, name, identity FROM tables");
-    std::vector<SeenTable> all;
-    for (;;) {
-        TRY(const bool row, query.step());
-        if (!row) return all;
-        SeenTable table;
-        TRY(table.side, side_named(query.text(0)));
-        table.keyspace = query.text(1);
-        table.name = query.text(2);
-        table.identity = query.text(3);
-        all.push_back(std::move(table));
-    }
+Result<SeenTable> read_table(const Query& query) {
+    TRY(const auto side, side_named(query.text(0)));
+    return SeenTable{side, query.text(1), query.text(2), query.text(3)};
 }
 
 Status write_tables(storage::Database& db, const std::vector<SeenTable>& tables) {
@@ -110,17 +97,15 @@ Status write_tables(storage::Database& db, const std::vector<SeenTable>& tables)
     return transaction.commit();
 }
 
+Result<Removal> read_removal(const Query& query) {
+    return Removal{{query.text(0), query.text(1)}, query.integer(2)};
+}
+
 Result<std::vector<Removal>> read_removals(storage::Database& db) {
-    std::vector<Removal> all;
     auto table = db.query("SELECT 1 FROM sqlite_master WHERE name = 'removals'");
     TRY(const bool exists, table.step());
-    if (!exists) return all;
-    auto query = db.query("SELECT keyspace, name, at FROM removals");
-    for (;;) {
-        TRY(const bool row, query.step());
-        if (!row) return all;
-        all.push_back({{std::string(query.text(0)), std::string(query.text(1))}, query.integer(2)});
-    }
+    if (!exists) return std::vector<Removal>();
+    return read_all(db.query("SELECT keyspace, name, at FROM removals"), read_removal);
 }
 
 Status write_removal(storage::Database& db, const Removal& removal) {
@@ -140,15 +125,7 @@ Status write_removal(storage::Database& db, const Removal& removal) {
 
 }  // namespace
 
-struct SqliteSchemaLedger::State {
-    storage::Database db;
-    Worker worker{"schema"};  // last: its thread has ended before the file is closed
-};
-
-SqliteSchemaLedger::SqliteSchemaLedger(std::unique_ptr<State> state) : state_(std::move(state)) {}
-SqliteSchemaLedger::~SqliteSchemaLedger() = default;
-
-Result<std::unique_ptr<SqliteSchemaLedger>> SqliteSchemaLedger::open(const std::filesystem::path& directory) {
+Result<std::unique_ptr<SchemaLedger>> SchemaLedger::open(const std::filesystem::path& directory) {
     const auto file = directory / "schema.db";
     TRY(auto db, storage::Database::open(file));
     int version = 0;
@@ -169,39 +146,43 @@ Result<std::unique_ptr<SqliteSchemaLedger>> SqliteSchemaLedger::open(const std::
         TRY(transaction.commit());
     }
     TRY(add_creator_column(db));
-    return std::unique_ptr<SqliteSchemaLedger>(
-        new SqliteSchemaLedger(std::unique_ptr<State>(new State{std::move(db)})));
+    return std::unique_ptr<SchemaLedger>(new SchemaLedger(std::move(db)));
 }
 
-Task<Result<std::vector<OwedSchemaChange>>> SqliteSchemaLedger::changes() {
-    return state_->worker.run([db = &state_->db] { return read_changes(*db); });
+Task<Result<std::vector<OwedSchemaChange>>> SchemaLedger::changes() {
+    return worker_.run([this] {
+        return read_all(db_.query("SELECT id, cluster, statement, keyspace, at, state, error, primary_table, "
+                                  "other_table, creator FROM changes ORDER BY id"),
+                        read_change);
+    });
 }
 
-Task<Status> SqliteSchemaLedger::put(OwedSchemaChange change) {
-    return state_->worker.run([db = &state_->db, change = std::move(change)] { return write_change(*db, change); });
+Task<Status> SchemaLedger::put(OwedSchemaChange change) {
+    return worker_.run([this, change = std::move(change)] { return write_change(db_, change); });
 }
 
-Task<Status> SqliteSchemaLedger::remove(std::uint64_t id) {
-    return state_->worker.run([db = &state_->db, id] {
-        auto query = db->query("DELETE FROM changes WHERE id = ?");
+Task<Status> SchemaLedger::remove(std::uint64_t id) {
+    return worker_.run([this, id] {
+        auto query = db_.query("DELETE FROM changes WHERE id = ?");
         return query.bind(static_cast<std::int64_t>(id)).run();
     });
 }
 
-Task<Result<std::vector<SeenTable>>> SqliteSchemaLedger::tables() {
-    return state_->worker.run([db = &state_->db] { return read_tables(*db); });
+Task<Result<std::vector<SeenTable>>> SchemaLedger::tables() {
+    return worker_.run(
+        [this] { return read_all(db_.query("SELECT cluster, keyspace, name, identity FROM tables"), read_table); });
 }
 
-Task<Status> SqliteSchemaLedger::put_tables(std::vector<SeenTable> tables) {
-    return state_->worker.run([db = &state_->db, tables = std::move(tables)] { return write_tables(*db, tables); });
+Task<Status> SchemaLedger::put_tables(std::vector<SeenTable> tables) {
+    return worker_.run([this, tables = std::move(tables)] { return write_tables(db_, tables); });
 }
 
-Task<Result<std::vector<Removal>>> SqliteSchemaLedger::removals() {
-    return state_->worker.run([db = &state_->db] { return read_removals(*db); });
+Task<Result<std::vector<Removal>>> SchemaLedger::removals() {
+    return worker_.run([this] { return read_removals(db_); });
 }
 
-Task<Status> SqliteSchemaLedger::put_removal(Removal removal) {
-    return state_->worker.run([db = &state_->db, removal = std::move(removal)] { return write_removal(*db, removal); });
+Task<Status> SchemaLedger::put_removal(Removal removal) {
+    return worker_.run([this, removal = std::move(removal)] { return write_removal(db_, removal); });
 }
 
 }  // namespace penumbra::schema

@@ -4,30 +4,43 @@
 #include <memory>
 
 #include "base/result.h"
-#include "schema/owed_schema.h"
+#include "runtime/async.h"
+#include "schema/emptied_tables.h"
+#include "schema/owed_schema_change.h"
+#include "storage/sqlite.h"
 
 namespace penumbra::schema {
 
-/// proxy::SchemaLedger in an SQLite file beside the state store, with a thread of its own. StateStore has the
-/// directory's lock. Any shard.
-class SqliteSchemaLedger final : public SchemaLedger {
+/// A table as it was seen last. Made again, or with a column that was added again, it has another `identity`.
+struct SeenTable {
+    routing::Side side = routing::Side::source;
+    std::string keyspace;
+    std::string name;
+    std::string identity;  ///< empty: it is gone
+};
+
+/// What OwedSchema and SchemaKeeper know, in an SQLite file beside the state store, with a thread of its own.
+/// StateStore has the directory's lock. Called on any shard; each call is on disk when it returns.
+class SchemaLedger {
   public:
     /// DIRECTORY/schema.db, made where it is missing.
-    static Result<std::unique_ptr<SqliteSchemaLedger>> open(const std::filesystem::path& directory);
-    ~SqliteSchemaLedger() override;
+    static Result<std::unique_ptr<SchemaLedger>> open(const std::filesystem::path& directory);
 
-    Task<Result<std::vector<OwedSchemaChange>>> changes() override;
-    Task<Status> put(OwedSchemaChange change) override;
-    Task<Status> remove(std::uint64_t id) override;
-    Task<Result<std::vector<SeenTable>>> tables() override;
-    Task<Status> put_tables(std::vector<SeenTable> tables) override;
-    Task<Result<std::vector<Removal>>> removals() override;
-    Task<Status> put_removal(Removal removal) override;
+    Task<Result<std::vector<OwedSchemaChange>>> changes();
+    /// By its id: a new one, or another state of one that is there.
+    Task<Status> put(OwedSchemaChange change);
+    Task<Status> remove(std::uint64_t id);
+    Task<Result<std::vector<SeenTable>>> tables();
+    Task<Status> put_tables(std::vector<SeenTable> tables);
+    /// The latest one of each object.
+    Task<Result<std::vector<Removal>>> removals();
+    Task<Status> put_removal(Removal removal);
 
   private:
-    struct State;
-    explicit SqliteSchemaLedger(std::unique_ptr<State> state);
-    std::unique_ptr<State> state_;
+    explicit SchemaLedger(storage::Database db) : db_(std::move(db)) {}
+
+    storage::Database db_;
+    Worker worker_{"schema"};  // last: its thread has ended before the file is closed
 };
 
 }  // namespace penumbra::schema

@@ -5,6 +5,7 @@
 #include <gtest/gtest.h>
 
 #include "cluster/tests/support/loop.h"
+#include "schema/owed_schema.h"
 
 namespace penumbra::schema {
 namespace {
@@ -14,7 +15,7 @@ TEST(SchemaLedger, WhatIsOwedAndSeenOutlivesTheProcess) {
     ASSERT_NE(::mkdtemp(directory.data()), nullptr);
     cluster::testing::Loop loop;
     {
-        const auto ledger = SqliteSchemaLedger::open(directory).value();
+        const auto ledger = SchemaLedger::open(directory).value();
         OwedSchema owed(ledger.get());
         for (const auto* text : {"DROP TABLE ks.t", "CREATE TABLE ks.t (k int PRIMARY KEY)", "TRUNCATE ks.u"}) {
             OwedSchemaChange change;
@@ -34,7 +35,7 @@ TEST(SchemaLedger, WhatIsOwedAndSeenOutlivesTheProcess) {
         EXPECT_TRUE(loop.run<Status>([&] { return ledger->put_tables(seen); }));
         EXPECT_TRUE(loop.run<Status>([&] { return ledger->put_tables({{routing::Side::target, "ks", "u", ""}}); }));
     }
-    const auto ledger = SqliteSchemaLedger::open(directory).value();
+    const auto ledger = SchemaLedger::open(directory).value();
     OwedSchema owed(ledger.get());
     EXPECT_TRUE(loop.run<Status>([&] { return owed.load(); }));
     EXPECT_TRUE(owed.was_emptied_since("ks", "v", 200));
