@@ -4,6 +4,10 @@
 
 namespace penumbra::schema {
 
+Task<void> publish_pending(std::function<Task<void>()> on_pending_schema) {
+    if (on_pending_schema) co_await on_pending_schema();
+}
+
 Task<Result<std::string>> removal_refusal(RemovalCheck check, const cql::Statement* statement, std::string keyspace) {
     // A server drops no type that a table uses.
     const bool is_of_type = statement->schema && statement->schema->object == cql::SchemaStatement::Object::type;

@@ -34,6 +34,9 @@ struct Context {
     cluster::Cluster& cluster(routing::Side side) const { return *clusters[static_cast<std::size_t>(side)]; }
 };
 
+/// Calls Context::on_pending_schema, if there is one.
+Task<void> publish_pending(std::function<Task<void>()> on_pending_schema);
+
 /// Asks `check` if the statement removes rows.
 Task<Result<std::string>> removal_refusal(RemovalCheck check, const cql::Statement* statement, std::string keyspace);
 

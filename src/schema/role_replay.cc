@@ -236,9 +236,7 @@ Task<RoleOutcome> RoleReplay::send(const OwedSchemaChange* change, const Parts* 
 Task<void> RoleReplay::store_error(OwedSchemaChange change, std::string error) const {
     change.error = std::move(error);
     co_await context_.owed_schema->update(std::move(change));
-    if (!context_.on_pending_schema) co_return;
-    auto storing = context_.on_pending_schema();
-    co_await std::move(storing);
+    co_await publish_pending(context_.on_pending_schema);
 }
 
 Task<RoleOutcome> RoleReplay::send_hashed(const OwedSchemaChange* change, cluster::Session* session,

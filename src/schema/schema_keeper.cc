@@ -147,10 +147,7 @@ Task<void> SchemaKeeper::run(SchemaKeeper* self) {
             const bool paid = co_await self->pay_all(side);
             takes = takes && paid;
         }
-        if (owes && self->context_.on_pending_schema) {
-            auto opening = self->context_.on_pending_schema();
-            co_await std::move(opening);
-        }
+        if (owes) co_await publish_pending(self->context_.on_pending_schema);
         const bool watched = co_await self->watch();
         takes = takes && watched;
         pause = takes ? self->options_.gather

@@ -90,9 +90,7 @@ Task<std::uint64_t> leave_role_pending(ShardServices* shard, ClientPtr client, s
     const auto id = record.id = begun.id;
     context.schema_changes->add(std::move(record));
     co_await context.owed_schema->update(std::move(begun));
-    if (!context.on_pending_schema) co_return id;
-    auto storing = context.on_pending_schema();
-    co_await std::move(storing);
+    co_await schema::publish_pending(context.on_pending_schema);
     co_return id;
 }
 

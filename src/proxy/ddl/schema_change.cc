@@ -171,7 +171,6 @@ struct Work {
                                              schema::OwedSchemaChange change);
     static Task<void> offer_to_source(const Work* work, sync::Acceptance accepted, std::string text);
     static Task<void> leave_pending(const Work* work, schema::OwedSchemaChange change);
-    static Task<void> publish_pending(const Work* work);
     static Task<std::optional<Bytes>> await_fleet(const Work* work);
     static Task<Result<cql::SchemaPtr>> see_schema(const Work* work, routing::Side side, Deadline by);
     static Task<void> see_schemas(const Work* work);
@@ -412,13 +411,7 @@ Task<void> Work::offer_to_source(const Work* work, sync::Acceptance accepted, st
 /// Returns when the cluster that lacks the change has stopped serving its tables.
 Task<void> Work::leave_pending(const Work* work, schema::OwedSchemaChange change) {
     co_await work->context().owed_schema->update(std::move(change));
-    co_await publish_pending(work);
-}
-
-Task<void> Work::publish_pending(const Work* work) {
-    if (!work->context().on_pending_schema) co_return;
-    auto closing = work->context().on_pending_schema();
-    co_await std::move(closing);
+    co_await schema::publish_pending(work->context().on_pending_schema);
 }
 
 /// Returns the client's error if another proxy may still serve the subject from the cluster that lacks the change.
@@ -514,7 +507,8 @@ Task<void> change_schema(ShardServices* shard, ClientPtr client, std::int16_t st
     const bool is_stored = work.wanted_there && (!client->identity().has_login() || !work.looks_applied());
     if (is_stored) change = co_await owed.begin(std::move(change));
     // The next leader must finish it before a client creates the table or the column again, and replay no older write.
-    if (shard->fleet() && announcement.removes_data()) co_await Work::publish_pending(&work);
+    if (shard->fleet() && announcement.removes_data())
+        co_await schema::publish_pending(work.context().on_pending_schema);
     if (is_stored && schema::changes_default_ttl(change) && !INJECT("proxy.overtake_write_with_default_ttl"))
         co_await await_earlier_writes(&work);
     if (!in_passing) reply = co_await work.ask();

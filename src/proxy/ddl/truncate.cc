@@ -138,10 +138,7 @@ Task<void> truncate(ShardServices* shard, ClientPtr client, std::int16_t stream,
                                                         Shard::here().clock().wall_micros());
     co_await announcement.prepare();
     // The next leader may replay the writes of a former one without this proxy's disk.
-    if (const auto& publish = shard->context().on_pending_schema; publish && shard->fleet()) {
-        auto storing = publish();
-        co_await std::move(storing);
-    }
+    if (shard->fleet()) co_await schema::publish_pending(shard->context().on_pending_schema);
     schema::OwedSchemaChange change;
     if (shadowed) {
         // Should we end before the orders below are on disk, the next process gives them.
