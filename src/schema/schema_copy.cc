@@ -22,8 +22,6 @@
 
 namespace penumbra::schema {
 
-using Outcome = SchemaChangeRecord::Outcome;
-
 namespace {
 
 /// Keyspaces of the users: not those that hold nothing but what the server keeps for itself.
@@ -109,6 +107,7 @@ Result<std::string> create_aggregate(const cql::Row& row) {
     return text;
 }
 
+/// The bodies of functions, which a Schema does not hold.
 Task<Result<cql::ddl::SchemaDetails>> read_functions(cluster::Session* session) {
     cql::ddl::SchemaDetails details;
     static constexpr std::array kTables{"functions", "aggregates"};
@@ -228,16 +227,12 @@ Task<Result<SchemaCopy::Difference>> SchemaCopy::diff() {
     co_return found;
 }
 
-Task<Result<cql::ddl::SchemaDetails>> SchemaCopy::read_details() {
-    return read_functions(from_session_.get());
-}
-
 Task<Result<SchemaCopy::Report>> SchemaCopy::copy(DryRun dry_run, TableNames taken) {
     const auto turn_by = Deadline::in(Shard::here().clock(), context_.request_timeout);
     const auto turn = co_await context_.schema_turns->take(turn_by);
     if (!turn) co_return fail(Errc::overloaded, "a schema change by an application is in progress; try again");
     AWAIT_VALUE(const auto schemas, look());
-    AWAIT_VALUE(const auto details, read_details());
+    AWAIT_VALUE(const auto details, read_functions(from_session_.get()));
     Report report;
     report.from = from_;
     auto statements = cql::ddl::missing_statements(*schemas.from, *schemas.to, keyspaces_of(*schemas.from), details);
@@ -330,15 +325,8 @@ Task<void> SchemaCopy::plan_all(routing::Side side, std::vector<std::string> sta
                             routing::to_string(side), enforced.error().what));
     }
     for (const auto& text : statements) {
-        auto translation = translate_for(session(side), options, text, {});
-        SchemaChangeRecord step;
-        step.statement = text;
-        step.outcome = translation.refused()         ? Outcome::refused
-                       : translation.steps.empty()   ? Outcome::nothing
-                       : translation.changes.empty() ? Outcome::same
-                                                     : Outcome::translated;
-        step.error = std::move(translation.refusal);
-        step.changes = std::move(translation.changes);
+        const auto translation = translate_for(session(side), options, text, {});
+        auto step = record_of(text, translation);
         for (const auto& one : translation.steps) step.sent.push_back(one.text);
         add_step(side, std::move(step), *report);
     }

@@ -62,8 +62,6 @@ class SchemaCopy {
         cql::SchemaPtr from, to;  ///< without complete tables and keyspaces
     };
     Task<Result<Schemas>> look();
-    /// The bodies of functions, which a Schema does not hold.
-    Task<Result<cql::ddl::SchemaDetails>> read_details();
     std::vector<std::string> problems(const Schemas& schemas) const;
     std::vector<std::string> not_carried(const Schemas& schemas) const;
     /// The statements for the tables, indexes and views that only `to_` has, and whose shadow is `from_`.

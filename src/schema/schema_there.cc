@@ -80,6 +80,18 @@ cql::ddl::Translation translate_for(const cluster::Session& there, cql::ddl::Opt
     return cql::ddl::translate(text, dialect_of(there), options);
 }
 
+SchemaChangeRecord record_of(std::string statement, const cql::ddl::Translation& translation) {
+    SchemaChangeRecord record;
+    record.statement = std::move(statement);
+    record.outcome = translation.refused()         ? Outcome::refused
+                     : translation.steps.empty()   ? Outcome::nothing
+                     : translation.changes.empty() ? Outcome::same
+                                                   : Outcome::translated;
+    record.changes = translation.changes;
+    record.error = translation.refusal;
+    return record;
+}
+
 Task<Result<bool>> enforces_tablets(cluster::Session* session, Deadline by) {
     if (!dialect_of(*session).has(cql::feature::kTablets)) co_return false;
     cluster::QueryOptions options;
@@ -105,19 +117,10 @@ Task<Status> run_statement(cluster::Session* session, cluster::TopologyPtr topol
 
 Task<MadeThere> make_there(cluster::Session* there, cql::ddl::Options options, std::string text, std::string keyspace,
                            Nanos timeout, std::optional<Endpoint>* node) {
-    MadeThere made;
+    const auto translation = translate_for(*there, options, text, keyspace);
+    MadeThere made{record_of(text, translation)};
+    if (translation.refused()) co_return made;
     auto& record = made.record;
-    record.statement = text;
-    auto translation = translate_for(*there, options, text, keyspace);
-    record.changes = std::move(translation.changes);
-    if (translation.refused()) {
-        record.outcome = Outcome::refused;
-        record.error = std::move(translation.refusal);
-        co_return made;
-    }
-    record.outcome = translation.steps.empty() ? Outcome::nothing
-                     : record.changes.empty()  ? Outcome::same
-                                               : Outcome::translated;
     for (const auto& step : translation.steps) {
         const auto by = Deadline::in(Shard::here().clock(), timeout);
         record.sent.push_back(step.text);

@@ -34,6 +34,8 @@ bool is_not_taken(const Result<Bytes>& reply);
 /// Translates a statement for the session's cluster as it is now. `keyspace` completes the statement's names.
 cql::ddl::Translation translate_for(const cluster::Session& there, cql::ddl::Options options, std::string_view text,
                                     std::string keyspace);
+/// The record of a statement that has not been sent yet, with the outcome that it has if the cluster takes it.
+SchemaChangeRecord record_of(std::string statement, const cql::ddl::Translation& translation);
 cql::ddl::Dialect dialect_of(const cluster::Session& session);
 
 /// Makes the change on the session's cluster, in its words (cql::ddl). `keyspace`: what completes its names, empty if
