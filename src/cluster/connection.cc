@@ -240,10 +240,7 @@ class AliveProbe final : public Request {
   public:
     explicit AliveProbe(cql::ProtocolVersion version) : version_(version) {}
     void write_to(Bytes& out, std::int16_t stream) override {
-        cql::RequestHead head;
-        head.version = version_;
-        head.stream = stream;
-        cql::encode_options(out, head);
+        cql::encode_options(out, {.version = version_, .stream = stream});
     }
     void on_reply(const cql::FrameView&) override {}
     void on_failed(const Error&, Applied) override {}
@@ -306,6 +303,12 @@ bool Connection::check_stall(Nanos patience) {
 void Connection::send_probe(SteadyTime now) {
     if (!probe_) probe_ = std::make_unique<AliveProbe>(options_.version);
     if (take_id_and_write(*probe_)) probed_at_ = now;
+}
+
+Task<Result<Bytes>> Connection::query(std::string_view text, Deadline by) {
+    Bytes request;
+    cql::encode_query(request, {.version = options_.version}, text, {});
+    return call(std::move(request), by);
 }
 
 Task<Result<Bytes>> Connection::call(Bytes frame, Deadline by) {

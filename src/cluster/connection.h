@@ -128,6 +128,8 @@ class Connection final : Stream::Handler, cql::WireReader::Admission {
 
     /// Sends one request (stream id 0 in `frame`) and awaits its reply as an owned frame.
     Task<Result<Bytes>> call(Bytes frame, Deadline by);
+    /// The same for a QUERY at consistency ONE.
+    Task<Result<Bytes>> query(std::string_view text, Deadline by);
 
     /// Fails what is in flight with `why`.
     void close(const Error& why);

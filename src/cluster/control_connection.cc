@@ -25,14 +25,7 @@ Task<Result<cql::Rows>> ControlConnection::read(std::string text) {
     if (!is_open())
         co_return fail(Errc::unavailable,
                        fmt::format("no control connection to the {} cluster", options_.pool.cluster));
-    Bytes request;
-    cql::RequestHead head;
-    head.version = connection_->options().version;
-    cql::Parameters parameters;
-    parameters.consistency = cql::Consistency::one;
-    cql::encode_query(request, head, text, parameters);
-    AWAIT_VALUE(auto reply,
-                connection_->call(std::move(request), Deadline::in(Shard::here().clock(), options_.request_timeout)));
+    AWAIT_VALUE(auto reply, connection_->query(text, Deadline::in(Shard::here().clock(), options_.request_timeout)));
     co_return cql::Rows::from_response(reply);
 }
 

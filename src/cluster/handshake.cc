@@ -194,23 +194,16 @@ Task<Status> Connection::log_in(Deadline by) {
 }
 
 Task<Result<Bytes>> Connection::authenticate(Bytes token, Deadline by) {
-    cql::RequestHead head;
-    head.version = options_.version;
     Bytes request;
-    cql::encode_auth_response(request, head, cql::CellView(token));
+    cql::encode_auth_response(request, {.version = options_.version}, cql::CellView(token));
     auto answered = co_await call(std::move(request), by);
     co_return answered;
 }
 
 Task<Status> Connection::use_keyspace(std::string keyspace, Deadline by) {
     if (keyspace.empty()) co_return ok();
-    cql::RequestHead head;
-    head.version = options_.version;
-    Bytes request;
-    const cql::Parameters parameters;
     const auto text = "USE " + cql::quote_identifier(keyspace);
-    cql::encode_query(request, head, text, parameters);
-    AWAIT_VALUE(const auto answer, call(std::move(request), by));
+    AWAIT_VALUE(const auto answer, query(text, by));
     CO_TRY(const auto frame, cql::view_frame(answer, cql::Direction::response));
     if (frame.header.opcode == cql::Opcode::error) co_return refused_by(frame);
     options_.keyspace = std::move(keyspace);
@@ -218,9 +211,7 @@ Task<Status> Connection::use_keyspace(std::string keyspace, Deadline by) {
 }
 
 Task<Result<cql::Uuid>> Connection::host_id(Deadline by) {
-    Bytes request;
-    cql::encode_query(request, {.version = options_.version}, "SELECT host_id FROM system.local WHERE key='local'", {});
-    AWAIT_VALUE(const auto answer, call(std::move(request), by));
+    AWAIT_VALUE(const auto answer, query("SELECT host_id FROM system.local WHERE key='local'", by));
     CO_TRY(const auto rows, cql::Rows::from_response(answer));
     if (rows.empty()) co_return fail(Errc::unavailable, fmt::format("system.local of {} is empty", to_string(peer())));
     co_return rows[0].uuid("host_id");

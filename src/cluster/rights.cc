@@ -14,12 +14,7 @@ namespace penumbra::cluster {
 
 namespace {
 
-Task<Result<cql::Rows>> read_rights(Session* session, std::string text, Deadline by) {
-    QueryOptions options;
-    options.consistency = cql::Consistency::one;
-    options.by = by;
-    return session->execute(std::move(text), {}, std::move(options));
-}
+constexpr auto kRightsLevel = cql::Consistency::one;
 
 /// "f[A^B]", with the class names of the argument types, becomes "f(a, b)". Empty for a type that is not native.
 std::string listed_signature(std::string_view stored) {
@@ -88,18 +83,11 @@ Task<Result<OwnRights>> read_own_rights(Session* session, std::string user, Dead
     OwnRights own;
     own.user = std::move(user);
     const auto name = cql::quote_identifier(own.user);
-    QueryOptions options;
-    options.consistency = cql::Consistency::one;
-    options.by = by;
-    const auto read = [&](std::string text) { return session->execute(std::move(text), {}, options); };
-
-    auto asking_roles = read("LIST ROLES OF " + name);
-    AWAIT_VALUE(const auto roles, std::move(asking_roles));
+    AWAIT_VALUE(const auto roles, session->read_at(kRightsLevel, "LIST ROLES OF " + name, by));
     own.unlimited = own.is_superuser = has_superuser(roles);
     if (own.unlimited) co_return own;
 
-    auto asking_rights = read("LIST ALL PERMISSIONS OF " + name);
-    auto listed = co_await std::move(asking_rights);
+    auto listed = co_await session->read_at(kRightsLevel, "LIST ALL PERMISSIONS OF " + name, by);
     // ScyllaDB's words where it checks no permissions. A Cassandra then lists none.
     if (!listed && listed.error().what.find("AllowAllAuthorizer") != std::string::npos) {
         own.unlimited = true;
@@ -109,8 +97,7 @@ Task<Result<OwnRights>> read_own_rights(Session* session, std::string user, Dead
     CO_TRY(own.given, Rights::from(rows));
     if (own.given.empty()) {
         // None was given, or none is needed: this table is closed to a user without rights.
-        auto trying = read("SELECT role FROM system_auth.roles LIMIT 1");
-        const auto tried = co_await std::move(trying);
+        const auto tried = co_await session->read_at(kRightsLevel, "SELECT role FROM system_auth.roles LIMIT 1", by);
         if (!tried && tried.error().code != Errc::server) co_return fail(tried.error());
         own.unlimited = tried.has_value();
     }
@@ -119,7 +106,7 @@ Task<Result<OwnRights>> read_own_rights(Session* session, std::string user, Dead
 
 Task<Result<std::optional<OwnRights>>> read_user_rights(Session* session, std::string user, Deadline by) {
     const auto name = cql::quote_identifier(user);
-    auto answered = co_await read_rights(session, "LIST ROLES OF " + name, by);
+    auto answered = co_await session->read_at(kRightsLevel, "LIST ROLES OF " + name, by);
     std::optional<OwnRights> found;
     if (!answered && cql::has_code(answered.error(), cql::ErrorCode::invalid)) co_return found;
     CO_TRY(const auto roles, std::move(answered));
@@ -134,7 +121,7 @@ Task<Result<std::optional<OwnRights>>> read_user_rights(Session* session, std::s
     found->unlimited = found->is_superuser = has_superuser(roles);
     if (found->unlimited) co_return found;
 
-    const auto listed = co_await read_rights(session, "LIST ALL PERMISSIONS OF " + name, by);
+    const auto listed = co_await session->read_at(kRightsLevel, "LIST ALL PERMISSIONS OF " + name, by);
     if (listed) {
         CO_TRY(found->given, Rights::from(listed.value()));
         co_return found;
@@ -175,7 +162,7 @@ Task<Result<GrantsByRole>> read_stored_grants(Session* session, std::vector<std:
     GrantsByRole grants;
     for (std::size_t i = 0; i < keyspaces.size() && grants.empty(); ++i) {
         auto select = fmt::format("SELECT role, resource, permissions FROM {}.role_permissions{}", keyspaces[i], where);
-        AWAIT_VALUE(const auto rows, read_rights(session, std::move(select), by));
+        AWAIT_VALUE(const auto rows, session->read_at(kRightsLevel, std::move(select), by));
         for (const auto row : rows) {
             CO_TRY(const auto rights, row.texts("permissions"));
             auto& of_role = grants[std::string(text_of(row["role"].bytes()))];

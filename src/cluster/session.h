@@ -50,6 +50,13 @@ class Session {
     /// routed to a replica when the partition key is bound. An ERROR from the server is Errc::server with its code in
     /// `detail`; a write that ends as Errc::timeout or Errc::closed may have happened.
     virtual Task<Result<cql::Rows>> execute(std::string text, std::vector<cql::Cell> values, QueryOptions options) = 0;
+    /// The same for a text without markers, unpaged.
+    Task<Result<cql::Rows>> read_at(cql::Consistency consistency, std::string text, Deadline by = Deadline::never()) {
+        QueryOptions options;
+        options.consistency = consistency;
+        options.by = by;
+        return execute(std::move(text), {}, std::move(options));
+    }
 
     /// Runs writes as one UNLOGGED BATCH, prepared as above, on a replica of the first one's partition. Statements that
     /// share their text best share the very same characters: then it is looked up once.

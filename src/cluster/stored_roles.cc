@@ -11,13 +11,8 @@ namespace penumbra::cluster {
 
 namespace {
 
-Task<Result<cql::Rows>> read_role_table(Session* session, std::string select, Deadline by) {
-    QueryOptions options;
-    // Cassandra reads roles at this level, except for its default superuser.
-    options.consistency = cql::Consistency::local_quorum;
-    options.by = by;
-    return session->execute(std::move(select), {}, std::move(options));
-}
+/// Cassandra reads roles at this level, except for its default superuser.
+constexpr auto kRolesLevel = cql::Consistency::local_quorum;
 
 bool is_true(const cql::Row& row, std::string_view column) {
     const auto value = row.boolean(column);
@@ -39,7 +34,7 @@ Task<Result<std::map<std::string, StoredRole>>> read_stored_roles(Session* sessi
         if (!roles.empty()) break;
         auto select =
             fmt::format("SELECT role, can_login, is_superuser, member_of, salted_hash FROM {}.roles", keyspace);
-        AWAIT_VALUE(const auto rows, read_role_table(session, std::move(select), by));
+        AWAIT_VALUE(const auto rows, session->read_at(kRolesLevel, std::move(select), by));
         for (const auto row : rows) {
             roles[std::string(text_of(row["role"].bytes()))] = {is_true(row, "can_login"), is_true(row, "is_superuser"),
                                                                 std::string(text_of(row["salted_hash"].bytes())),
@@ -63,7 +58,7 @@ Task<Result<std::set<std::string>>> read_restricted_roles(Session* session, Rest
     if (table.empty()) co_return roles;
     const std::string_view column = kind == Restriction::cidr_groups ? "cidr_groups" : "dcs";
     AWAIT_VALUE(const auto rows,
-                read_role_table(session, fmt::format("SELECT role, {} FROM system_auth.{}", column, table), by));
+                session->read_at(kRolesLevel, fmt::format("SELECT role, {} FROM system_auth.{}", column, table), by));
     for (const auto row : rows) {
         if (!names_in(row, column).empty()) roles.emplace(text_of(row["role"].bytes()));
     }

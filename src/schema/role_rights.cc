@@ -47,10 +47,7 @@ std::optional<std::vector<std::string>> required_permissions(const RoleStatement
 
 /// A role or resource that does not exist has no rows.
 Task<Result<cql::Rows>> list_rights(cluster::Session* session, std::string text, Deadline by) {
-    cluster::QueryOptions options;
-    options.by = by;
-    auto listing = session->execute(std::move(text), {}, std::move(options));
-    auto rows = co_await std::move(listing);
+    auto rows = co_await session->read_at(cql::Consistency::local_quorum, std::move(text), by);
     if (!rows && cql::has_code(rows.error(), cql::ErrorCode::invalid)) co_return cql::Rows();
     co_return rows;
 }

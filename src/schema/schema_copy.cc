@@ -113,10 +113,7 @@ Task<Result<cql::ddl::SchemaDetails>> read_functions(cluster::Session* session) 
     static constexpr std::array kTables{"functions", "aggregates"};
     for (const auto* name : kTables) {
         const std::string what = name;
-        cluster::QueryOptions options;
-        options.consistency = cql::Consistency::one;
-        std::vector<cql::Cell> none;
-        AWAIT_VALUE(const auto rows, session->execute("SELECT * FROM system_schema." + what, std::move(none), options));
+        AWAIT_VALUE(const auto rows, session->read_at(cql::Consistency::one, "SELECT * FROM system_schema." + what));
         for (const auto& row : rows) {
             CO_TRY(const auto in, row.text("keyspace_name"));
             if (routing::is_system_keyspace(in)) continue;

@@ -94,12 +94,8 @@ SchemaChangeRecord record_of(std::string statement, const cql::ddl::Translation&
 
 Task<Result<bool>> enforces_tablets(cluster::Session* session, Deadline by) {
     if (!dialect_of(*session).has(cql::feature::kTablets)) co_return false;
-    cluster::QueryOptions options;
-    options.consistency = cql::Consistency::one;
-    options.by = by;
-    auto reading =
-        session->execute("SELECT value FROM system.config WHERE name = 'tablets_mode_for_new_keyspaces'", {}, options);
-    AWAIT_VALUE(const auto rows, std::move(reading));
+    const std::string select = "SELECT value FROM system.config WHERE name = 'tablets_mode_for_new_keyspaces'";
+    AWAIT_VALUE(const auto rows, session->read_at(cql::Consistency::one, select, by));
     // The value is JSON. The mode has a name and a number.
     const auto mode = rows.empty() ? std::string_view() : text_of(rows[0][0].bytes());
     const bool is_enforced = mode == "\"enforced\"" || mode == "\"2\"";
