@@ -1,6 +1,7 @@
 #include "cluster/pool_session.h"
 
 #include <algorithm>
+#include <functional>
 #include <tuple>
 
 #include <fmt/format.h>
@@ -31,9 +32,12 @@ struct Prepared {
 };
 
 /// A request that names statements by the ids of the node that it goes to. May be sent again once it was answered.
-class StatementRequest : public Request {
+class StatementRequest final : public Request {
   public:
-    explicit StatementRequest(cql::ProtocolVersion version) : version_(version) {}
+    /// `encode` appends the frame for a node. The request only refers to it, and so allocates nothing for it.
+    template <class Encode>
+    StatementRequest(cql::ProtocolVersion version, const Encode* encode)
+        : version_(version), encode_(std::cref(*encode)) {}
     const OneShot<CallRequest::Outcome>& begin() {
         size_ = 0;
         return outcome_ = {};
@@ -46,82 +50,25 @@ class StatementRequest : public Request {
     /// Of the frame that was sent since begin(); 0 if none was.
     std::size_t size() const { return size_; }
 
-    void write_to(Bytes& out, std::int16_t stream) final {
+    void write_to(Bytes& out, std::int16_t stream) override {
         const auto before = out.size();
-        encode(out, stream);
+        encode_(out, {.version = version_, .stream = stream}, node());
         size_ = out.size() - before;
     }
-    void on_reply(const cql::FrameView& frame) final {
+    void on_reply(const cql::FrameView& frame) override {
         if (is_speculative_ && frame.header.opcode != cql::Opcode::result) return;
         outcome_.set({Bytes(frame.whole.begin(), frame.whole.end()), Applied::yes});
     }
-    void on_failed(const Error& error, Applied applied) final {
+    void on_failed(const Error& error, Applied applied) override {
         if (!is_speculative_) outcome_.set({fail(error), applied});
-    }
-
-  protected:
-    virtual void encode(Bytes& out, std::int16_t stream) = 0;
-    cql::RequestHead head(std::int16_t stream) const {
-        cql::RequestHead head;
-        head.version = version_;
-        head.stream = stream;
-        return head;
     }
 
   private:
     cql::ProtocolVersion version_;
+    std::function<void(Bytes&, const cql::RequestHead&, const Endpoint&)> encode_;
     OneShot<CallRequest::Outcome> outcome_;
     std::size_t size_ = 0;
     bool is_speculative_ = false;
-};
-
-/// One QUERY or EXECUTE.
-class SingleRequest final : public StatementRequest {
-  public:
-    SingleRequest(cql::ProtocolVersion version, const std::string& text, const SessionStatement* prepared,
-                  const cql::Parameters& parameters)
-        : StatementRequest(version), text_(text), prepared_(prepared), parameters_(parameters) {}
-
-    void encode(Bytes& out, std::int16_t stream) override {
-        if (prepared_) {
-            const auto& ids = prepared_->on(node());
-            cql::encode_execute(out, head(stream), ids.id, ids.result_metadata_id, parameters_);
-        } else {
-            cql::encode_query(out, head(stream), text_, parameters_);
-        }
-    }
-
-  private:
-    const std::string& text_;
-    const SessionStatement* prepared_;
-    const cql::Parameters& parameters_;
-};
-
-class BatchRequest final : public StatementRequest {
-  public:
-    /// `prepared`: of each statement, its place in `known`.
-    BatchRequest(cql::ProtocolVersion version, const std::vector<BoundStatement>& statements,
-                 const std::vector<Prepared>& known, const std::vector<std::size_t>& prepared,
-                 const cql::Parameters& parameters)
-        : StatementRequest(version),
-          statements_(statements),
-          known_(known),
-          prepared_(prepared),
-          parameters_(parameters) {}
-
-    void encode(Bytes& out, std::int16_t stream) override {
-        std::vector<cql::BatchStatement> statements;
-        statements.reserve(statements_.size());
-        for (std::size_t i = 0; i < statements_.size(); ++i)
-            statements.push_back({{}, known_[prepared_[i]].statement->on(node()).id, statements_[i].values});
-        cql::encode_batch(out, head(stream), cql::BatchType::unlogged, statements, parameters_);
-    }
-
-  private:
-    const std::vector<BoundStatement>& statements_;
-    const std::vector<Prepared>& known_;
-    const std::vector<std::size_t>& prepared_;
-    const cql::Parameters& parameters_;
 };
 
 /// Coroutine access through the pool of the shard that made it.
@@ -156,9 +103,13 @@ class PoolSession final : public Session {
             // The server has no way to tell a client when a partition may be read again.
             if (wait > Nanos(0)) co_await sleep(wait);
         }
-        const auto* known = prepared.empty() ? nullptr : prepared[0].statement.get();
-        SingleRequest request(version, text, known, parameters);
-        SingleRequest spare(version, text, known, parameters);
+        const auto encode = [&](Bytes& out, const cql::RequestHead& head, const Endpoint& node) {
+            if (prepared.empty()) return cql::encode_query(out, head, text, parameters);
+            const auto& ids = prepared[0].statement->on(node);
+            cql::encode_execute(out, head, ids.id, ids.result_metadata_id, parameters);
+        };
+        StatementRequest request(version, &encode);
+        StatementRequest spare(version, &encode);
         // Two Paxos rounds would contend.
         const bool may_speculate = reads_partition && !cql::is_serial(options.consistency);
         AWAIT_VALUE(const auto reply,
@@ -171,7 +122,7 @@ class PoolSession final : public Session {
         const auto by = bounded(options.by);
         const auto version = cluster_.newest_version();
         std::vector<Prepared> known;
-        std::vector<std::size_t> prepared;
+        std::vector<std::size_t> prepared;  // of each statement, its place in `known`
         prepared.reserve(statements.size());
         for (const auto& one : statements) {
             const auto same = [&](const Prepared& other) {
@@ -189,7 +140,14 @@ class PoolSession final : public Session {
         Pool::Placement placement;
         placement.table = known[0].statement->table.get();
         placement.token = token_of(*known[0].statement, statements[0].values);
-        BatchRequest request(version, statements, known, prepared, parameters);
+        const auto encode = [&](Bytes& out, const cql::RequestHead& head, const Endpoint& node) {
+            std::vector<cql::BatchStatement> parts;
+            parts.reserve(statements.size());
+            for (std::size_t i = 0; i < statements.size(); ++i)
+                parts.push_back({{}, known[prepared[i]].statement->on(node).id, statements[i].values});
+            cql::encode_batch(out, head, cql::BatchType::unlogged, parts, parameters);
+        };
+        StatementRequest request(version, &encode);
         AWAIT_VALUE(const auto reply, ask(request, placement, version, options, known, by));
         CO_TRY(auto frame, cql::view_frame(reply, cql::Direction::response));
         if (frame.header.opcode != cql::Opcode::error) co_return ok();
@@ -322,7 +280,7 @@ class PoolSession final : public Session {
         const auto now = Shard::here().clock().now();
         // Urgent reads leave a debt, but none that would keep the others out.
         constexpr Nanos kMaxDebt = Seconds(2);
-        const auto wait = statements_.pace().reserve(*table, token, now, is_urgent ? kMaxDebt : (by.at - now) / 2);
+        const auto wait = statements_.pace.reserve(*table, token, now, is_urgent ? kMaxDebt : (by.at - now) / 2);
         if (is_urgent) return Nanos(0);
         if (wait) return *wait;
         return fail(Errc::overloaded, fmt::format("Penumbra has used its share of the per_partition_rate_limit of {}",
@@ -432,10 +390,10 @@ class PoolSession final : public Session {
     Task<Result<SessionStatements::Ptr>> statement(cql::ProtocolVersion version, std::string text, std::string keyspace,
                                                    Deadline by) {
         const auto key = key_of(version, text, keyspace);
-        if (auto known = statements_.find(key)) co_return known;
+        if (const auto* known = statements_.by_key.find(key)) co_return *known;
         auto fresh = std::make_shared<SessionStatement>();
         AWAIT_VALUE(const auto id, prepare_on(fresh, version, std::move(text), std::move(keyspace), std::nullopt, by));
-        statements_.put(key, fresh);
+        statements_.by_key.put(key, fresh);
         co_return fresh;
     }
 
@@ -485,11 +443,6 @@ void SessionStatement::set(const Endpoint& node, Ids ids) {
     }
     std::erase_if(others, [&](const auto& other) { return other.first == node; });
     if (ids.id != first.id || ids.result_metadata_id != first.result_metadata_id) others.emplace_back(node, ids);
-}
-
-SessionStatements::Ptr SessionStatements::find(const std::string& key) {
-    const auto* found = by_key_.find(key);
-    return found ? *found : nullptr;
 }
 
 std::unique_ptr<Session> make_pool_session(Cluster& cluster, Pool& pool, SessionStatements& statements, LoginPtr login) {

@@ -33,17 +33,13 @@ struct SessionStatement {
     TableRoutePtr table;
 };
 
-/// By version, keyspace and text. Shared by the sessions of one shard.
-class SessionStatements {
-  public:
+/// Shared by the sessions of one shard.
+struct SessionStatements {
     using Ptr = std::shared_ptr<SessionStatement>;
-    Ptr find(const std::string& key);
-    void put(const std::string& key, Ptr statement) { by_key_.put(key, std::move(statement)); }
-    PartitionPace& pace() { return pace_; }
 
-  private:
-    PartitionPace pace_;
-    BoundedCache<std::string, Ptr> by_key_{capacities().background_statements, Capacity::background_statements};
+    PartitionPace pace;
+    /// By version, keyspace and text.
+    BoundedCache<std::string, Ptr> by_key{capacities().background_statements, Capacity::background_statements};
 };
 
 std::unique_ptr<Session> make_pool_session(Cluster& cluster, Pool& pool, SessionStatements& statements, LoginPtr login);

@@ -612,8 +612,8 @@ TEST(SessionStatements, OnePastTheCapacityReplacesAnother) {
     set_capacities({.background_statements = 1});
     SessionStatements statements;
     set_capacities({});
-    for (const auto* key : {"a", "b"}) statements.put(key, std::make_shared<SessionStatement>());
-    EXPECT_EQ(statements.find("a"), nullptr);
+    for (const auto* key : {"a", "b"}) statements.by_key.put(key, std::make_shared<SessionStatement>());
+    EXPECT_EQ(statements.by_key.find("a"), nullptr);
     EXPECT_EQ(excess.of(Capacity::background_statements), 1U);
 }
 
