@@ -95,33 +95,36 @@ void leave_out_hidden_columns(cql::Table& table) {
 
 using Tables = std::map<std::pair<std::string, std::string>, cql::Table>;
 
+/// Null if the table was dropped between the two reads. An event then starts another load.
+Result<cql::Table*> table_of(const cql::Row& row, Tables& tables) {
+    TRY(auto keyspace, row.text("keyspace_name"));
+    TRY(auto name, row.text("table_name"));
+    const auto found = tables.find({std::move(keyspace), std::move(name)});
+    return found == tables.end() ? nullptr : &found->second;
+}
+
 Status add_indexes(const cql::Rows& rows, Tables& tables) {
     for (const auto& row : rows) {
-        TRY(auto keyspace, row.text("keyspace_name"));
-        TRY(auto table, row.text("table_name"));
-        const auto found = tables.find({keyspace, table});
-        if (found == tables.end()) continue;
+        TRY(auto* table, table_of(row, tables));
+        if (table == nullptr) continue;
         cql::Index index;
         TRY(index.name, row.text("index_name"));
         TRY(index.options, row.text_map("options"));
         index.target = cql::index_target(index.options["target"]);
         if (const auto name = index.options.find("class_name"); name != index.options.end())
             index.class_name = name->second;
-        found->second.indexes.push_back(std::move(index));
+        table->indexes.push_back(std::move(index));
     }
     return ok();
 }
 
 Status add_dropped_columns(const cql::Rows& rows, Tables& tables) {
     for (const auto& row : rows) {
-        TRY(auto keyspace, row.text("keyspace_name"));
-        TRY(auto table, row.text("table_name"));
+        TRY(auto* table, table_of(row, tables));
         TRY(auto column, row.text("column_name"));
-        const auto found = tables.find({keyspace, table});
-        if (found == tables.end()) continue;
         const auto time = row["dropped_time"];
-        if (!time.has_value() || time.bytes().size() != 8) continue;
-        found->second.dropped[column] = load_be<std::int64_t>(time.bytes().data());
+        if (table == nullptr || !time.has_value() || time.bytes().size() != 8) continue;
+        table->dropped[column] = load_be<std::int64_t>(time.bytes().data());
     }
     return ok();
 }
@@ -129,19 +132,16 @@ Status add_dropped_columns(const cql::Rows& rows, Tables& tables) {
 Status add_further_options(const FurtherSchemaRows& further, Tables& tables) {
     for (const auto* rows : {&further.scylla_tables, &further.column_masks, &further.triggers}) {
         for (const auto& row : *rows) {
-            TRY(auto keyspace, row.text("keyspace_name"));
-            TRY(auto name, row.text("table_name"));
-            const auto found = tables.find({keyspace, name});
-            if (found == tables.end()) continue;
-            auto& table = found->second;
+            TRY(auto* table, table_of(row, tables));
+            if (table == nullptr) continue;
             if (rows == &further.scylla_tables) {
-                read_scylla_table_options(*rows, row, table);
+                read_scylla_table_options(*rows, row, *table);
             } else if (rows == &further.column_masks) {
                 TRY(const auto column, row.text("column_name"));
-                TRY(table.masks[column], read_mask(row));
+                TRY(table->masks[column], read_mask(row));
             } else {
                 TRY(auto trigger, row.text("trigger_name"));
-                table.triggers.push_back(std::move(trigger));
+                table->triggers.push_back(std::move(trigger));
             }
         }
     }
@@ -210,15 +210,13 @@ Result<cql::SchemaPtr> build_schema(const cql::Rows& keyspaces, const cql::Rows&
         built.emplace(std::pair(keyspace, name), std::move(view));
     }
     for (const auto& row : columns) {
-        TRY(auto keyspace, row.text("keyspace_name"));
-        TRY(auto table_name, row.text("table_name"));
-        const auto found = built.find({keyspace, table_name});
-        if (found == built.end()) continue;  // dropped between the two reads; an event will bring us back
+        TRY(auto* table, table_of(row, built));
+        if (table == nullptr) continue;
         cql::ColumnDef column;
         TRY(auto name, row.text("column_name"));
         TRY(auto kind, row.text("kind"));
         TRY(auto type_text, row.text("type"));
-        TRY(auto type, cql::parse_type(type_text, keyspace,
+        TRY(auto type, cql::parse_type(type_text, table->keyspace,
                                        [&](std::string_view ks, std::string_view n) { return udts.find(ks, n); }));
         column.name = std::move(name);
         column.kind = kind_of(kind);
@@ -227,8 +225,8 @@ Result<cql::SchemaPtr> build_schema(const cql::Rows& keyspaces, const cql::Rows&
         // "desc" from Cassandra, "DESC" from ScyllaDB.
         if (auto order = row.text("clustering_order"))
             column.descending = order.value() == "desc" || order.value() == "DESC";
-        found->second.is_counter |= column.type->is_counter();
-        found->second.columns.push_back(std::move(column));
+        table->is_counter |= column.type->is_counter();
+        table->columns.push_back(std::move(column));
     }
     TRY(add_indexes(further.indexes, built));
     TRY(add_dropped_columns(further.dropped_columns, built));

@@ -46,50 +46,42 @@ Task<Result<SystemSchemaRows>> read_schema_rows(ControlConnection* control, Topo
     if (version_read && !version_read.value().empty()) {
         if (auto id = version_read.value()[0].uuid("schema_version")) rows.version = id.value();
     }
-    // Asked at once: a load is awaited by whoever changes the schema.
-    const auto from = [control](std::string_view columns, std::string_view table) {
-        return control->read(fmt::format("SELECT {} FROM system_schema.{}", columns, table));
+    struct Read {
+        std::string_view table, columns;
+        cql::Rows* into;
+        bool may_be_absent = false;  ///< not every release has the table
+    };
+    auto& further = rows.further;
+    std::vector<Read> wanted{
+        {"keyspaces", "*", &rows.keyspaces},
+        {"tables", "*", &rows.tables},
+        {"columns", "keyspace_name, table_name, column_name, kind, position, type, clustering_order", &rows.columns},
+        {"types", "keyspace_name, type_name, field_names, field_types", &rows.types},
+        {"views", "*", &rows.views},
+        {"indexes", "keyspace_name, table_name, index_name, options", &further.indexes},
+        {"functions", "keyspace_name, function_name, argument_types, return_type", &further.functions},
+        {"aggregates", "keyspace_name, aggregate_name, argument_types, return_type", &further.aggregates},
+        {"dropped_columns", "keyspace_name, table_name, column_name, dropped_time", &further.dropped_columns},
+        {"triggers", "keyspace_name, table_name, trigger_name", &further.triggers, true},
     };
     const bool scylla = known && known->is_scylla;
-    std::vector<Task<Result<cql::Rows>>> reads;
-    reads.push_back(from("*", "keyspaces"));
-    reads.push_back(from("*", "tables"));
-    reads.push_back(from("keyspace_name, table_name, column_name, kind, position, type, clustering_order", "columns"));
-    reads.push_back(from("keyspace_name, type_name, field_names, field_types", "types"));
-    reads.push_back(from("*", "views"));
-    reads.push_back(from("keyspace_name, table_name, index_name, options", "indexes"));
-    reads.push_back(from("keyspace_name, function_name, argument_types, return_type", "functions"));
-    reads.push_back(from("keyspace_name, aggregate_name, argument_types, return_type", "aggregates"));
-    reads.push_back(from("keyspace_name, table_name, column_name, dropped_time", "dropped_columns"));
-    reads.push_back(from("keyspace_name, table_name, trigger_name", "triggers"));
     if (scylla) {
-        reads.push_back(from("*", "scylla_keyspaces"));
-        reads.push_back(from("*", "scylla_tables"));
+        wanted.push_back({"scylla_keyspaces", "*", &further.scylla_keyspaces, true});
+        wanted.push_back({"scylla_tables", "*", &further.scylla_tables, true});
     } else {
-        reads.push_back(from("*", "column_masks"));
+        wanted.push_back({"column_masks", "*", &further.column_masks, true});
     }
+    // Asked at once: a load is awaited by whoever changes the schema.
+    std::vector<Task<Result<cql::Rows>>> reads;
+    reads.reserve(wanted.size());
+    for (const auto& one : wanted)
+        reads.push_back(control->read(fmt::format("SELECT {} FROM system_schema.{}", one.columns, one.table)));
     auto answers = co_await when_all(std::move(reads));
     for (std::size_t i = 0; i < answers.size(); ++i) {
-        if (answers[i]) continue;
-        // Not every release has the tables from `triggers` on.
-        const auto& error = answers[i].error();
-        const bool is_absent = cql::has_code(error, cql::ErrorCode::invalid);
-        if (i < 9 || !is_absent) co_return fail(error);
-        answers[i] = cql::Rows();
+        auto& answer = answers[i];
+        if (!answer && wanted[i].may_be_absent && cql::has_code(answer.error(), cql::ErrorCode::invalid)) continue;
+        CO_TRY(*wanted[i].into, std::move(answer));
     }
-    rows.keyspaces = std::move(answers[0].value());
-    rows.tables = std::move(answers[1].value());
-    rows.columns = std::move(answers[2].value());
-    rows.types = std::move(answers[3].value());
-    rows.views = std::move(answers[4].value());
-    auto& further = rows.further;
-    further.indexes = std::move(answers[5].value());
-    further.functions = std::move(answers[6].value());
-    further.aggregates = std::move(answers[7].value());
-    further.dropped_columns = std::move(answers[8].value());
-    further.triggers = std::move(answers[9].value());
-    (scylla ? further.scylla_keyspaces : further.column_masks) = std::move(answers[10].value());
-    if (scylla) further.scylla_tables = std::move(answers[11].value());
     if (scylla && !known->system_local.empty()) {
         const auto features = known->system_local[0].text("supported_features");
         std::istringstream names(features ? features.value() : std::string());
