@@ -249,11 +249,9 @@ Status Pool::open(Group& group) {
         const bool is_full = counted >= options_.max_groups + options_.max_narrow_groups;
         if (is_full) count_exceeded(Capacity::narrow_pools);
         if (is_full && !evict_one()) {
-            return fail(
-                Errc::overloaded,
-                fmt::format(
-                    "all {} connection pools of the {} cluster (one per user and keyspace) are in use. Raise --{}",
-                    counted, options_.cluster, options_.max_groups_setting));
+            return fail(Errc::overloaded, fmt::format("all {} connection pools of the {} cluster (one per user and "
+                                                      "keyspace) are in use. Raise --max-pools",
+                                                      counted, options_.cluster));
         }
         group.is_narrow_ = wide_groups() >= options_.max_groups;
         if (group.is_narrow_) count_exceeded(Capacity::pools);
@@ -532,29 +530,25 @@ bool Pool::has_connections(const Login& login) const {
     });
 }
 
+bool Pool::is_reached(NodeIndex node) const {
+    return std::ranges::any_of(
+        open_groups_, [node](const auto& group) { return group->nodes_[node] && group->nodes_[node]->is_up(); });
+}
+
 std::size_t Pool::nodes_up() const {
-    std::size_t up = 0;
-    for (const auto node : local_nodes_) {
-        up += std::ranges::any_of(open_groups_, [&](const auto& group) {
-            const auto& one = group->nodes_[node];
-            return one && one->is_up();
-        });
-    }
-    return up;
+    return static_cast<std::size_t>(
+        std::ranges::count_if(local_nodes_, [this](auto node) { return is_reached(node); }));
 }
 
 std::vector<Pool::DownNode> Pool::nodes_down() const {
     std::vector<DownNode> down;
     for (const auto node : local_nodes_) {
-        std::string why = "no connection yet";
-        bool up = false;
+        if (is_reached(node)) continue;
+        down.push_back({nodes_[node].endpoint, "no connection yet"});
         for (const auto& group : open_groups_) {
             const auto& one = group->nodes_[node];
-            if (!one) continue;
-            up |= one->is_up();
-            if (!one->last_error().what.empty()) why = one->last_error().what;
+            if (one && !one->last_error().what.empty()) down.back().why = one->last_error().what;
         }
-        if (!up) down.push_back({nodes_[node].endpoint, std::move(why)});
     }
     return down;
 }
@@ -574,9 +568,7 @@ Task<Result<std::unique_ptr<LoginAttempt>>> Pool::begin_login(cql::ProtocolVersi
         for (std::size_t i = 0; i < local_nodes_.size(); ++i) {
             const auto node = local_nodes_[(next_ + i) % local_nodes_.size()];
             const bool is_avoided = nodes_[node].said_down || nodes_[node].is_stalled;
-            const bool up = !is_avoided && std::ranges::any_of(open_groups_, [&](const auto& group) {
-                return group->nodes_[node] && group->nodes_[node]->is_up();
-            });
+            const bool up = !is_avoided && is_reached(node);
             if (up == want_up) order.push_back(nodes_[node].endpoint);
         }
     }

@@ -33,7 +33,6 @@ struct PoolOptions {
     std::size_t max_unsent = 4u << 20;  ///< bytes that a node has not taken, per connection
     std::size_t max_waiting = 1024;     ///< requests that wait for a connection, per node and group
     std::size_t max_groups = 256;       ///< of clients' logins and keyspaces, that connect to every node
-    std::string max_groups_setting = "max-pools";  ///< what an operator calls that
     /// Further groups, which are narrow. Past it the group that was idle longest closes.
     std::size_t max_narrow_groups = capacities().narrow_pools;
     Nanos connect_timeout = std::chrono::seconds(5);
@@ -211,6 +210,8 @@ class Pool {
     NodeGroup* replica_for(Group& group, const TableRoute& table, cql::Token token, NodeGroup::Place& place);
     Status submit_anywhere(Request& request, Group& group, const NodeGroup::Place& place, bool only_hopeful);
     Status submit_to(Request& request, Group& group, const Endpoint& node);
+    /// Whether any group has a connection to it.
+    bool is_reached(NodeIndex node) const;
     Status open(Group& group);
     void assign_nodes(Group& group) const;
     void close(Group& group);
