@@ -7,7 +7,6 @@
 #include "cluster/resolver.h"
 #include "cql/protocol/requests.h"
 #include "cql/types/type.h"
-#include "runtime/connect.h"
 
 // How a connection begins: OPTIONS, STARTUP, AUTH_RESPONSEs, USE (native_protocol_v5.spec 4.1 and 4.2).
 namespace penumbra::cluster {

@@ -13,7 +13,6 @@
 
 #include "base/assert.h"
 #include "runtime/async.h"
-#include "runtime/connect.h"
 #include "runtime/tls_session.h"
 
 namespace penumbra {
@@ -442,9 +441,6 @@ class Connecting final : public Watcher {
     bool has_ended_ = false;
 };
 
-}  // namespace
-
-namespace {
 /// The wildcard address of `to`'s family with our port.
 int bind_source(int fd, const Endpoint& to, std::uint16_t port) {
     sockaddr_in6 any{};
@@ -460,49 +456,39 @@ int bind_source(int fd, const Endpoint& to, std::uint16_t port) {
 }
 }  // namespace
 
-Task<Result<int>> connect(Endpoint to, Deadline by, std::uint16_t source_port) {
-    return connect(to, by, source_port, nullptr);
-}
-
 Task<Result<int>> connect(Endpoint to, Deadline by, std::uint16_t source_port, StopSignal* stop) {
     const int fd = socket(to.raw()->sa_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (fd < 0) co_return fail(system_error("socket for", to_string(to), errno));
+    const auto give_up = [fd](Error why) {
+        ::close(fd);
+        return fail(std::move(why));
+    };
+    const auto not_connected = [&to](int error) {
+        return Error(Errc::unavailable,
+                     fmt::format("cannot connect to {}: {}", to_string(to),
+                                 error != 0 ? std::strerror(error) : "no response in time"),
+                     error);
+    };
     if (source_port != 0 && bind_source(fd, to, source_port) != 0) {
         const int error = errno;
-        ::close(fd);
-        co_return fail(system_error("bind", fmt::format("port {} towards {}", source_port, to_string(to)), error));
+        co_return give_up(system_error("bind", fmt::format("port {} towards {}", source_port, to_string(to)), error));
     }
     if (::connect(fd, to.raw(), to.raw_size()) == 0) co_return fd;
-    if (errno != EINPROGRESS) {
-        const int error = errno;
-        ::close(fd);
-        co_return fail(Errc::unavailable, fmt::format("cannot connect to {}: {}", to_string(to), std::strerror(error)),
-                       error);
-    }
+    if (errno != EINPROGRESS) co_return give_up(not_connected(errno));
     auto& shard = Shard::here();
     const OneShot<Unit> wake;
     Connecting watcher(wake);
-    if (auto watched = shard.watch(fd, watcher); !watched) {
-        ::close(fd);
-        co_return fail(std::move(watched).error());
-    }
+    if (auto watched = shard.watch(fd, watcher); !watched) co_return give_up(std::move(watched).error());
     const auto timer = shard.call_at(by.at, [wake] { wake.set(Unit{}); });
     if (stop != nullptr) stop->on_request(wake);
     co_await wake;
     shard.cancel(timer);
     shard.unwatch(fd, watcher);
-    if (!watcher.has_ended()) {
-        ::close(fd);
-        co_return fail(Errc::unavailable, fmt::format("cannot connect to {}: no response in time", to_string(to)));
-    }
+    if (!watcher.has_ended()) co_return give_up(not_connected(0));
     int error = 0;
     socklen_t length = sizeof error;
     getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &length);
-    if (error != 0) {
-        ::close(fd);
-        co_return fail(Errc::unavailable, fmt::format("cannot connect to {}: {}", to_string(to), std::strerror(error)),
-                       error);
-    }
+    if (error != 0) co_return give_up(not_connected(error));
     co_return fd;
 }
 

@@ -15,6 +15,7 @@
 
 namespace penumbra {
 
+class StopSignal;
 class TlsSession;
 
 /// One TCP connection, on one shard. Bytes that arrive are shown to the handler where they were read; bytes written are
@@ -150,7 +151,8 @@ class Stream final : Watcher, Deferred {
     bool in_handler_ = false;
 };
 
-/// A connected socket to `to`, or why not, by the deadline. `source_port`: of our side; 0 takes any.
-Task<Result<int>> connect(Endpoint to, Deadline by, std::uint16_t source_port = 0);
+/// A connected socket to `to`, or why not, by the deadline or when `stop` is requested. `source_port`: of our side; 0
+/// takes any.
+Task<Result<int>> connect(Endpoint to, Deadline by, std::uint16_t source_port = 0, StopSignal* stop = nullptr);
 
 }  // namespace penumbra
