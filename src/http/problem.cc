@@ -1,5 +1,8 @@
 #include "http/problem.h"
 
+#include <algorithm>
+#include <array>
+
 #include <boost/json.hpp>
 
 #include "base/utf8.h"
@@ -61,30 +64,21 @@ std::string_view remedy_of(Errc code) {
 }
 
 std::string_view title_of(unsigned status) {
-    switch (status) {
-        case 400:
-            return "Bad Request";
-        case 401:
-            return "Unauthorized";
-        case 403:
-            return "Forbidden";
-        case 404:
-            return "Not Found";
-        case 405:
-            return "Method Not Allowed";
-        case 409:
-            return "Conflict";
-        case 413:
-            return "Content Too Large";
-        case 429:
-            return "Too Many Requests";
-        case 503:
-            return "Service Unavailable";
-        case 504:
-            return "Gateway Timeout";
-        default:
-            return "Internal Server Error";
-    }
+    using Title = std::pair<unsigned, std::string_view>;
+    static constexpr auto kTitles = std::to_array<Title>({
+        {400, "Bad Request"},
+        {401, "Unauthorized"},
+        {403, "Forbidden"},
+        {404, "Not Found"},
+        {405, "Method Not Allowed"},
+        {409, "Conflict"},
+        {413, "Content Too Large"},
+        {429, "Too Many Requests"},
+        {503, "Service Unavailable"},
+        {504, "Gateway Timeout"},
+    });
+    const auto found = std::ranges::find(kTitles, status, &Title::first);
+    return found == kTitles.end() ? "Internal Server Error" : found->second;
 }
 
 }  // namespace

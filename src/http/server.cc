@@ -39,14 +39,6 @@ Endpoint from_asio(const tcp::endpoint& endpoint) {
     return Endpoint::from_sockaddr(endpoint.data(), static_cast<socklen_t>(endpoint.size()));
 }
 
-std::chrono::steady_clock::duration for_asio(Nanos time) {
-    return std::chrono::duration_cast<std::chrono::steady_clock::duration>(time);
-}
-
-std::string text_of(beast::string_view text) {
-    return {text.data(), text.size()};
-}
-
 class Session;
 
 /// The way back for answers, which come from other threads and perhaps after the server is gone.
@@ -110,7 +102,7 @@ class Session : public std::enable_shared_from_this<Session> {
             handshakes.pop_front();
             oldest->close();
         }
-        stream_.tcp().expires_after(for_asio(shared_.options.handshake_timeout));
+        stream_.tcp().expires_after(shared_.options.handshake_timeout);
         stream_.async_handshake(
             *shared_.options.tls, peer_,
             [self = shared_from_this()](beast::error_code error, std::size_t) { self->on_handshake(error); });
@@ -161,7 +153,7 @@ class Session : public std::enable_shared_from_this<Session> {
     }
 
   private:
-    void expire() { stream_.tcp().expires_after(for_asio(shared_.options.idle_timeout)); }
+    void expire() { stream_.tcp().expires_after(shared_.options.idle_timeout); }
 
     void on_handshake(beast::error_code error) {
         shared_.handshakes.remove(this);
@@ -245,14 +237,14 @@ class Session : public std::enable_shared_from_this<Session> {
         auto path = split_target(target);
         if (!path) return respond(error_response(path.error()));
         Request& request = request_;
-        request.method = text_of(message.method_string());
+        request.method = message.method_string();
         request.path = std::move(path).value();
         request.query = query_of(target);
         request.body = message.body();
-        request.host = text_of(message[beast::http::field::host]);
-        request.origin = text_of(message[beast::http::field::origin]);
-        request.if_none_match = text_of(message[beast::http::field::if_none_match]);
-        request.authorization = text_of(message[beast::http::field::authorization]);
+        request.host = message[beast::http::field::host];
+        request.origin = message[beast::http::field::origin];
+        request.if_none_match = message[beast::http::field::if_none_match];
+        request.authorization = message[beast::http::field::authorization];
         request.relayed = message.count(kRelayedHeader) > 0;
         ask();
     }
@@ -296,7 +288,7 @@ class Session : public std::enable_shared_from_this<Session> {
         event_ += from.body == last_event_ ? ":\n\n" : fmt::format("data: {}\n\n", from.body);
         last_event_ = std::move(from.body);
         expire();
-        const auto pause = for_asio(*from.again_after);
+        const auto pause = *from.again_after;
         asio::async_write(stream_, asio::buffer(event_),
                           [self = shared_from_this(), pause](beast::error_code error, std::size_t) {
                               if (error || self->shared_.stopping) return self->close();
@@ -385,8 +377,7 @@ Result<std::unique_ptr<Server>> Server::start(ServerOptions options, Handler han
     if (!error) shared.acceptor.bind(at, error);
     if (!error) shared.acceptor.listen(asio::socket_base::max_listen_connections, error);
     if (error) return fail(listen_error(shared.options.listen, error));
-    const auto bound = shared.acceptor.local_endpoint(error);
-    state->local = Endpoint::from_sockaddr(bound.data(), static_cast<socklen_t>(bound.size()));
+    state->local = from_asio(shared.acceptor.local_endpoint(error));
     accept_next(shared);
     state->thread = std::thread([&shared] {
         pthread_setname_np(pthread_self(), "admin");
@@ -411,7 +402,7 @@ void Server::stop(Nanos patience) {
         boost::system::error_code ignored;
         shared.acceptor.close(ignored);
         for (auto* session : std::set(shared.sessions)) session->finish();
-        shared.stop_limit.expires_after(for_asio(patience));
+        shared.stop_limit.expires_after(patience);
         shared.stop_limit.async_wait([&shared](beast::error_code cancelled) {
             if (!cancelled) shared.context.stop();
         });
