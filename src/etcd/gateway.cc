@@ -25,19 +25,6 @@ enum Code : std::int64_t {
     unauthenticated = 16
 };
 
-std::int64_t code_of(const json::object& refusal) {
-    const auto* code = refusal.if_contains("code");
-    return code && code->is_int64() ? code->get_int64() : 0;
-}
-
-std::string message_of(const json::object& refusal) {
-    for (const auto* name : {"message", "error"}) {
-        if (const auto* text = refusal.if_contains(name); text && text->is_string())
-            return std::string(text->get_string());
-    }
-    return {};
-}
-
 }  // namespace
 
 Result<std::vector<Endpoint>> look_up(const Options& options) {
@@ -138,9 +125,9 @@ Result<json::object> Gateway::ask(std::string_view path, const std::string& body
                                                  "this is its client port, and whether it requires TLS (--state-tls.*)",
                                                  to_string(options_), answered.value().status));
     }
-    if (answered.value().status != 200) return fail(explain(document.get_object(), answered.value().status));
+    if (answered.value().status != 200) return fail(explain(document, answered.value().status));
     // A streaming call, such as a lease renewal, reports its error in the body.
-    if (const auto* refusal = field(document, "error").if_object()) return fail(explain(*refusal, 200));
+    if (const auto& refusal = field(document, "error"); refusal.is_object()) return fail(explain(refusal, 200));
     return std::move(document.get_object());
 }
 
@@ -165,9 +152,9 @@ Result<http::Response> Gateway::post(std::string_view path, const std::string& b
     }
 }
 
-Error Gateway::explain(const json::object& refusal, unsigned status) const {
-    const auto said = message_of(refusal);
-    const auto code = static_cast<std::int32_t>(code_of(refusal));
+Error Gateway::explain(const json::value& refusal, unsigned status) const {
+    const auto said = text(refusal, field(refusal, "message").is_string() ? "message" : "error");
+    const auto code = static_cast<std::int32_t>(number(refusal, "code"));
     const auto has = [&](std::string_view part) { return said.find(part) != std::string::npos; };
     const auto made = [&](Errc errc, std::string_view remedy) {
         return Error{errc,

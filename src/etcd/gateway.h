@@ -49,7 +49,7 @@ class Gateway {
     Result<http::Response> post(std::string_view path, const std::string& body, Deadline by);
     const Endpoint& member() const { return addresses_[present_ % addresses_.size()]; }
     Status log_in(Deadline by);
-    Error explain(const boost::json::object& refusal, unsigned status) const;
+    Error explain(const boost::json::value& refusal, unsigned status) const;
 
     Options options_;
     std::vector<Endpoint> addresses_;

@@ -46,11 +46,7 @@ Result<Options> parse_etcd(std::string_view place) {
 
 std::string to_string(const Options& options) {
     std::string members;
-    for (const auto& member : options.members) {
-        const bool v6 = member.host.find(':') != std::string::npos;
-        members += fmt::format("{}{}{}{}:{}", members.empty() ? "" : ",", v6 ? "[" : "", member.host, v6 ? "]" : "",
-                               member.port);
-    }
+    for (const auto& member : options.members) members += (members.empty() ? "" : ",") + to_string(member);
     return fmt::format("{}{}/{}", kScheme, members, options.name);
 }
 
