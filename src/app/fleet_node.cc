@@ -166,38 +166,34 @@ Task<Result<std::string>> FleetNode::answer(fleet::MemberId from, Bytes call) {
         auto report = co_await holder_->answer(from, std::move(call));
         co_return report;
     }
+    if (member::is_lease_order(call)) {
+        if (!leases_) co_return fail(Errc::unavailable, "this proxy is starting");
+        CO_TRY(auto order, member::decode_lease_order(call));
+        CO_TRY(const auto report, leases_->carry_out(std::move(order)));
+        co_return member::encode_lease_report(report);
+    }
     if (member::is_share_request(call)) {
         giver_->on_request();
-        co_return std::string();
+    } else if (member::is_closure_call(call)) {
+        AWAIT_OK(read_closures());
+    } else if (member::is_usage_call(call)) {
+        CO_TRY(member::receive_usage(call, *with_->context.usage));
+    } else if (member::is_late_write_call(call)) {
+        CO_TRY(member::answer_late_write_call(*with_->context.follow_ups));
+    } else if (const auto side = member::side_of_abandoned_write_call(call)) {
+        const auto hold = watching_.try_hold();
+        if (!hold) co_return fail(Errc::shutting_down, "a proxy is stopping");
+        AWAIT_OK(member::answer_abandoned_write_call(&with_->context, *side));
+    } else {
+        if (!receiver_ || !takes_journals_) co_return fail(Errc::unavailable, "this proxy does not run the workflow");
+        AWAIT_OK(receiver_->receive(from, std::move(call)));
     }
-    if (!member::is_lease_order(call)) {
-        auto receiving = member::is_closure_call(call) ? read_closures() : receive(from, std::move(call));
-        AWAIT_OK(std::move(receiving));
-        co_return std::string();
-    }
-    if (!leases_) co_return fail(Errc::unavailable, "this proxy is starting");
-    CO_TRY(auto order, member::decode_lease_order(call));
-    CO_TRY(const auto report, leases_->carry_out(std::move(order)));
-    co_return member::encode_lease_report(report);
+    co_return std::string();
 }
 
 void FleetNode::collect(metrics::MetricWriter& out) const {
     out.counter("penumbra_leased_rows_total", "Rows that this proxy has copied or compared for the leader.",
                 leases_ ? leases_->rows() : 0);
-}
-
-Task<Status> FleetNode::receive(fleet::MemberId from, Bytes part) {
-    if (member::is_usage_call(part)) co_return member::receive_usage(part, *with_->context.usage);
-    if (member::is_late_write_call(part)) co_return member::answer_late_write_call(*with_->context.follow_ups);
-    if (const auto side = member::side_of_abandoned_write_call(part)) {
-        const auto hold = watching_.try_hold();
-        if (!hold) co_return fail(Errc::shutting_down, "a proxy is stopping");
-        auto answered = co_await member::answer_abandoned_write_call(&with_->context, *side);
-        co_return answered;
-    }
-    if (!receiver_ || !takes_journals_) co_return fail(Errc::unavailable, "this proxy does not run the workflow");
-    auto received = co_await receiver_->receive(from, std::move(part));
-    co_return received;
 }
 
 fleet::Scopes FleetNode::pending() const {

@@ -48,7 +48,6 @@ class FleetNode {
     Task<void> return_share(Deadline by);
     Task<Status> follow(std::shared_ptr<const fleet::Record> record);
     Task<Result<std::string>> answer(fleet::MemberId from, Bytes call);
-    Task<Status> receive(fleet::MemberId from, Bytes part);
     Task<Status> read_migrations();
     /// The two ends of member::await_closures().
     Task<Status> await_closures();

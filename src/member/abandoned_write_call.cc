@@ -18,11 +18,8 @@ std::string abandoned_write_call(routing::Side side) {
 }  // namespace
 
 Task<bool> await_abandoned_writes(Membership* membership, routing::Side side) {
-    Bytes call;
-    Writer(call).raw(abandoned_write_call(side));
-    std::vector<Task<Status>> calls;
-    for (const auto id : membership->callable_followers()) calls.push_back(membership->links().call(id, call));
-    const auto answers = co_await when_all(std::move(calls));
+    const auto call = abandoned_write_call(side);
+    const auto answers = co_await membership->call_followers(call);
     co_return std::ranges::none_of(answers, [](const Status& answer) {
         return !answer && answer.error().what.find(kHasAbandonedWrite) != std::string::npos;
     });

@@ -12,11 +12,7 @@ constexpr std::string_view kLateWriteCall = "late-writes:";
 }  // namespace
 
 Task<void> collect_late_writes(Membership* membership, sync::FollowUps* follow_ups) {
-    Bytes call;
-    Writer(call).raw(kLateWriteCall);
-    std::vector<Task<Status>> calls;
-    for (const auto id : membership->callable_followers()) calls.push_back(membership->links().call(id, call));
-    const auto answers = co_await when_all(std::move(calls));
+    const auto answers = co_await membership->call_followers(kLateWriteCall);
     if (!std::ranges::all_of(answers, [](const Status& answer) { return answer.has_value(); }))
         follow_ups->expect_unshadowed();
 }

@@ -439,6 +439,12 @@ std::vector<fleet::MemberId> Membership::callable_followers() const {
     return followers;
 }
 
+Task<std::vector<Status>> Membership::call_followers(std::string_view call) {
+    std::vector<Task<Status>> calls;
+    for (const auto id : callable_followers()) calls.push_back(links_->call(id, copy_of(bytes_of(call))));
+    return when_all(std::move(calls));
+}
+
 Task<Status> Membership::leave(ScopeId scope, Phase to, Deadline by) {
     // A proxy that restarts is back within this time. Other commands wait behind this one.
     constexpr Nanos kRestart = 8s;

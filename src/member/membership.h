@@ -94,6 +94,8 @@ class Membership final : public control::Others {
     const Addresses& addresses() const { return store_.view().addresses; }
     /// Without members of earlier releases, which answer no call of a leader.
     std::vector<fleet::MemberId> callable_followers() const;
+    /// Calls all of those at once.
+    Task<std::vector<Status>> call_followers(std::string_view call);
     const std::shared_ptr<proxy::Standing>& standing() const { return standing_; }
     const MembershipOptions& options() const { return options_; }
     bool has_given_up() const { return gave_up_; }
