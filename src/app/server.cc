@@ -47,6 +47,12 @@ std::optional<cql::Consistency> consistency_named(std::string_view name) {
     return std::nullopt;
 }
 
+Result<Endpoint> listen_address(const Settings& settings) {
+    auto listen = Endpoint::parse(settings.listen(), 9042);
+    if (!listen) return fail(listen.error().in("--listen"));
+    return listen;
+}
+
 }  // namespace
 
 Server::Server(const Settings& settings, OwnClock& clock, Shard& control, Build build, std::size_t open_files)
@@ -146,9 +152,7 @@ void Server::note_start() {
 }
 
 Task<Status> Server::await_fleet(StopSignal* stop) {
-    const auto listen = Endpoint::parse(settings_.listen(), 9042);
-    if (!listen) co_return fail(listen.error().in("--listen"));
-    AWAIT_VALUE(const auto ring, look_up_ring(listen.value()));
+    AWAIT_VALUE(const auto ring, look_up_ring());
     if (ring->lists_us_first() && !settings_.worker()) co_return ok();
     FleetWait wait(settings_, tls_, place_, settings_.worker() ? std::nullopt : std::optional(ring->first()));
     auto waited = co_await wait.run(stop);
@@ -160,13 +164,14 @@ void Server::end_without_state(const Error& why) {
     if (state_lost_) state_lost_();
 }
 
-cluster::ClusterOptions Server::cluster_options(routing::Side side, const std::vector<HostPort>& contacts,
-                                                const std::string& user, const std::string& password,
-                                                const TlsContextPtr& tls) {
+cluster::ClusterOptions Server::cluster_options(routing::Side side, const std::vector<HostPort>& contacts) {
+    const bool is_source = side == routing::Side::source;
     cluster::ClusterOptions options;
     options.pool.cluster = to_string(side);
-    options.pool.credentials = {user, password};
-    options.pool.tls = tls;
+    const auto& user = is_source ? settings_.source_user() : settings_.target_user();
+    options.pool.credentials = {user, is_source ? settings_.source_password() : settings_.target_password()};
+    options.pool.tls = is_source ? tls_.source : tls_.target;
+    options.local_datacenter = is_source ? settings_.source_datacenter() : settings_.target_datacenter();
     choose_certificate_login(settings_, side, options);
     options.pool.connections = settings_.connections();
     options.pool.max_groups = settings_.max_pools();
@@ -178,8 +183,7 @@ cluster::ClusterOptions Server::cluster_options(routing::Side side, const std::v
     options.contact_points = contacts;
     options.pool.checks_membership = true;
     options.probe_interval = 500ms;
-    const auto& compression =
-        side == routing::Side::source ? settings_.source_compression : settings_.target_compression;
+    const auto& compression = is_source ? settings_.source_compression : settings_.target_compression;
     options.pool.compression = cql::compression_named(compression()).value_or(cql::Compression::none);
     options.far_compression = compression.origin().empty() ? cql::Compression::lz4 : options.pool.compression;
     for (const auto& shard : background_) options.background_shards.push_back(shard.get());
@@ -252,19 +256,14 @@ Task<Status> Server::start_clusters() {
     std::vector<Shard*> users{&control_};
     for (auto& shard : background_) users.push_back(shard.get());
     for (auto& shard : shards_) users.push_back(shard.get());
-    auto source_options = cluster_options(routing::Side::source, source, settings_.source_user(),
-                                          settings_.source_password(), tls_.source);
-    source_options.local_datacenter = settings_.source_datacenter();
-    auto target_options = cluster_options(routing::Side::target, target, settings_.target_user(),
-                                          settings_.target_password(), tls_.target);
-    target_options.local_datacenter = settings_.target_datacenter();
+    auto source_options = cluster_options(routing::Side::source, source);
+    auto target_options = cluster_options(routing::Side::target, target);
     CO_TRY(source_options.routes, node_routes(settings_, routing::Side::source, tls_.source));
     CO_TRY(target_options.routes, node_routes(settings_, routing::Side::target, tls_.target));
     CO_TRY(target_options.pool.keyspace_map, keyspace_map());
     evidence_.clusters_changed = target_options.changed = source_options.changed;
     source_ = std::make_unique<cluster::Cluster>(std::move(source_options), control_, users);
     target_ = std::make_unique<cluster::Cluster>(std::move(target_options), control_, users);
-    clusters_started_ = true;
     const bool source_needed = &primary() == source_.get();
     // The cluster that answers must be there, and is waited for; the other one may be down, as it may be at any moment
     // later: applications wait for it only briefly.
@@ -361,7 +360,8 @@ Task<Status> Server::start_routing() {
     return workflow_->start();
 }
 
-Task<Result<proxy::ProxyRingPtr>> Server::look_up_ring(Endpoint listen) {
+Task<Result<proxy::ProxyRingPtr>> Server::look_up_ring() {
+    CO_TRY(const auto listen, listen_address(settings_));
     const auto by = Deadline::in(control_.clock(), settings_.start_timeout());
     Worker resolver("names");
     for (;;) {
@@ -386,10 +386,8 @@ Task<Status> Server::start_workers() {
     prepared_ = std::make_unique<proxy::PreparedRegistry>(65536);
     prepared_store_ = std::make_unique<proxy::PreparedStore>(directory_, *prepared_);
     context_ = std::make_unique<proxy::ProxyContext>();
-    auto listen = Endpoint::parse(settings_.listen(), 9042);
-    if (!listen) co_return fail(listen.error().in("--listen"));
-    context_->options.listen = listen.value();
-    AWAIT_VALUE(context_->options.ring, look_up_ring(listen.value()));
+    CO_TRY(context_->options.listen, listen_address(settings_));
+    AWAIT_VALUE(context_->options.ring, look_up_ring());
     choose_names(context_->options);
     context_->options.refuses_clients = settings_.worker();
     context_->options.request_timeout = settings_.request_timeout();
@@ -635,7 +633,7 @@ Task<void> Server::stop() {
     admin_.reset();
     source_view_.reset();
     target_view_.reset();
-    if (clusters_started_) {
+    if (source_) {
         co_await source_->stop();
         co_await target_->stop();
     }
@@ -689,14 +687,8 @@ Task<int> replay_all(Server* server, StopSignal* stop) {
 
 /// The life of the process as one coroutine on the control shard.
 Task<void> live(Server* server, Purpose purpose, StopSignal* stop, int* exit_status, bool* ended) {
-    Status started = ok();
-    if (purpose == Purpose::serve) {
-        auto serving = co_await server->start(stop);
-        started = std::move(serving);
-    } else {
-        auto replaying = co_await server->start_replaying(stop);
-        started = std::move(replaying);
-    }
+    auto starting = purpose == Purpose::serve ? server->start(stop) : server->start_replaying(stop);
+    const auto started = co_await std::move(starting);
     if (started && purpose == Purpose::replay) {
         *exit_status = co_await replay_all(server, stop);
     } else if (started) {
@@ -712,10 +704,6 @@ Task<void> live(Server* server, Purpose purpose, StopSignal* stop, int* exit_sta
     if (started && purpose == Purpose::serve) Log("penumbra").info("stopped", {kv("exit_status", *exit_status)});
     *ended = true;
 }
-
-}  // namespace
-
-namespace {
 
 /// What the end may take besides requests in flight.
 constexpr Nanos kEnding = 5s;

@@ -76,7 +76,7 @@ class Server {
     void make_clock_watch();
 
     Task<Status> start_workers();
-    Task<Result<proxy::ProxyRingPtr>> look_up_ring(Endpoint listen);
+    Task<Result<proxy::ProxyRingPtr>> look_up_ring();
     /// Publishes the first routes.
     Task<Status> start_routing();
     Task<Status> start_serving();
@@ -88,9 +88,7 @@ class Server {
     /// Errc::conflict if it would rename a keyspace that has begun to move.
     Result<cql::KeyspaceMapPtr> keyspace_map();
 
-    cluster::ClusterOptions cluster_options(routing::Side side, const std::vector<HostPort>& contacts,
-                                            const std::string& user, const std::string& password,
-                                            const TlsContextPtr& tls);
+    cluster::ClusterOptions cluster_options(routing::Side side, const std::vector<HostPort>& contacts);
 
     /// Hands on the live settings that decide gates and reads.
     Status apply_choices();
@@ -159,8 +157,6 @@ class Server {
 
     std::unique_ptr<admin::AdminServer> admin_;
     Endpoint listening_;
-
-    bool clusters_started_ = false;
 };
 
 enum class Purpose : std::uint8_t {
