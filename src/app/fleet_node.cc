@@ -9,6 +9,7 @@
 #include "base/inject.h"
 #include "control/checks/first_look.h"
 #include "member/abandoned_write_call.h"
+#include "member/calls.h"
 #include "member/closure_call.h"
 #include "member/fleet_report.h"
 #include "member/founding.h"
@@ -162,23 +163,24 @@ Task<void> FleetNode::take_first_look() {
 }
 
 Task<Result<std::string>> FleetNode::answer(fleet::MemberId from, Bytes call) {
-    if (member::is_share_call(call)) {
+    const auto text = text_of(call);
+    if (text.starts_with(member::kShareCall)) {
         auto report = co_await holder_->answer(from, std::move(call));
         co_return report;
     }
-    if (member::is_lease_order(call)) {
+    if (text.starts_with(member::kLeaseCall)) {
         if (!leases_) co_return fail(Errc::unavailable, "this proxy is starting");
         CO_TRY(auto order, member::decode_lease_order(call));
         CO_TRY(const auto report, leases_->carry_out(std::move(order)));
         co_return member::encode_lease_report(report);
     }
-    if (member::is_share_request(call)) {
+    if (text == member::kShareRequest) {
         giver_->on_request();
-    } else if (member::is_closure_call(call)) {
+    } else if (text == member::kClosureCall) {
         AWAIT_OK(read_closures());
-    } else if (member::is_usage_call(call)) {
+    } else if (text.starts_with(member::kUsageCall)) {
         CO_TRY(member::receive_usage(call, *with_->context.usage));
-    } else if (member::is_late_write_call(call)) {
+    } else if (text == member::kLateWriteCall) {
         CO_TRY(member::answer_late_write_call(*with_->context.follow_ups));
     } else if (const auto side = member::side_of_abandoned_write_call(call)) {
         const auto hold = watching_.try_hold();

@@ -1,24 +1,20 @@
 #include "member/closure_call.h"
 
 #include <algorithm>
-#include <string_view>
 
 #include "base/inject.h"
+#include "member/calls.h"
 
 namespace penumbra::member {
 
 namespace {
-
-/// A part of a journal begins with its term, which never gets so high.
-constexpr std::string_view kClosureCall = "closures:";
 
 /// Longer than the silence after which a member is removed.
 constexpr Nanos kClosureTimeout = Seconds(7);
 
 Task<Status> call_member(Membership* membership, fleet::MemberId id, Deadline by) {
     while (membership->member().record().has(id)) {
-        Bytes call;
-        Writer(call).raw(kClosureCall);
+        auto call = copy_of(bytes_of(kClosureCall));
         auto called = co_await membership->links().call(id, std::move(call));
         if (called || by.passed(Shard::here().clock().now())) co_return called;
         // A member that is down fails at once. Its return or its removal shows with a beat.
@@ -46,10 +42,6 @@ Task<Status> await_closures(Membership* membership, StoreLink* store, std::vecto
         CO_TRY(result);
     }
     co_return ok();
-}
-
-bool is_closure_call(BytesView call) {
-    return text_of(call) == kClosureCall;
 }
 
 }  // namespace penumbra::member

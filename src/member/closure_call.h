@@ -12,7 +12,4 @@ namespace penumbra::member {
 /// for the removal of a member that is down. The leader calls it before it acknowledges a pending schema change.
 Task<Status> await_closures(Membership* membership, StoreLink* store, std::vector<routing::ClosedTable> tables);
 
-/// The receiver of such a call reads the state and publishes its routes before it replies.
-bool is_closure_call(BytesView call);
-
 }  // namespace penumbra::member

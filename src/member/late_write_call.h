@@ -10,7 +10,6 @@ namespace penumbra::member {
 /// because a member may not have handed that follow-up over yet. An earlier release never does.
 Task<void> collect_late_writes(Membership* membership, sync::FollowUps* follow_ups);
 
-bool is_late_write_call(BytesView call);
 /// Succeeds only if this member has no such write.
 Status answer_late_write_call(sync::FollowUps& follow_ups);
 

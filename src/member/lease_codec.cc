@@ -1,13 +1,11 @@
 #include "member/lease_codec.h"
 
 #include "fleet/wire.h"
+#include "member/calls.h"
 
 namespace penumbra::member {
 
 namespace {
-
-/// A part of a journal begins with its term, which never gets so high.
-constexpr std::string_view kLeaseCall = "lease:";
 
 using fleet::Is;
 
@@ -74,7 +72,7 @@ struct LeaseLayout : fleet::WireLayout {
 template <class Message>
 Result<Message> decode_wire(BytesView bytes) {
     Reader in(bytes);
-    fleet::WireReader<LeaseLayout> wire(in);
+    fleet::WireReader<LeaseLayout> wire(in);  // NOLINT(misc-const-correctness): reading changes it
     Message message;
     wire(message);
     if (!wire.status() || !in.done())
@@ -89,10 +87,6 @@ Bytes encode_lease_order(const sync::LeaseOrder& order) {
     fleet::WireWriter<LeaseLayout> wire(call);
     wire(order);
     return call;
-}
-
-bool is_lease_order(BytesView call) {
-    return text_of(call).starts_with(kLeaseCall);
 }
 
 Result<sync::LeaseOrder> decode_lease_order(BytesView call) {

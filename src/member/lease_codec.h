@@ -13,7 +13,7 @@ constexpr int kLeaseProtocol = 1;
 
 /// The payload of a Links::call().
 Bytes encode_lease_order(const sync::LeaseOrder& order);
-bool is_lease_order(BytesView call);
+/// The call must begin with kLeaseCall.
 Result<sync::LeaseOrder> decode_lease_order(BytesView call);
 
 /// In hex, because the result of a call travels as CQL strings.

@@ -1,15 +1,11 @@
 #include "member/share_call.h"
 
-#include <string_view>
-
 #include "fleet/wire.h"
+#include "member/calls.h"
 
 namespace penumbra::member {
 
 namespace {
-
-/// A part of a journal begins with its term, which never gets so high.
-constexpr std::string_view kShareCall = "share:", kShareRequest = "share?";
 
 struct ShareLayout : fleet::WireLayout {
     static void fields(auto& wire, fleet::Is<proxy::SharedWrite> auto& write) {
@@ -44,7 +40,7 @@ Bytes encode(const ShareCall& call) {
 }
 
 Result<ShareCall> decode_share_call(BytesView bytes) {
-    if (!is_share_call(bytes)) return fail(Errc::malformed, "the leader's call is not about a share");
+    if (!text_of(bytes).starts_with(kShareCall)) return fail(Errc::malformed, "the leader's call is not about a share");
     Reader in(bytes.subspan(kShareCall.size()));
     fleet::WireReader<ShareLayout> wire(in);
     ShareCall call;
@@ -75,18 +71,6 @@ Result<ShareReport> decode_share_report(BytesView bytes) {
     wire(report);
     TRY(wire.status());
     return report;
-}
-
-bool is_share_call(BytesView call) {
-    return text_of(call).starts_with(kShareCall);
-}
-
-Bytes share_request() {
-    return copy_of(bytes_of(kShareRequest));
-}
-
-bool is_share_request(BytesView call) {
-    return text_of(call) == kShareRequest;
 }
 
 }  // namespace penumbra::member

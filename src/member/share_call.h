@@ -45,12 +45,7 @@ struct ShareReport {
 
 Bytes encode(const ShareCall& call);
 std::string encode(const ShareReport& report);
-bool is_share_call(BytesView call);
 Result<ShareCall> decode_share_call(BytesView bytes);
 Result<ShareReport> decode_share_report(BytesView bytes);
-
-/// Follower to leader: the next report has news.
-Bytes share_request();
-bool is_share_request(BytesView call);
 
 }  // namespace penumbra::member

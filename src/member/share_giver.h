@@ -27,7 +27,7 @@ class ShareGiver final : public proxy::Followers {
 
     void start() { gate_.spawn(run()); }
     Task<void> stop();
-    /// See share_request().
+    /// See kShareRequest.
     void on_request() { wake_.notify(); }
     /// See ShareTable::announced().
     fleet::Scopes announced();

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/capacities.h"
+#include "member/calls.h"
 
 namespace penumbra::member {
 
@@ -125,7 +126,7 @@ void ShareHolder::request_call() {
 
 Task<void> ShareHolder::send_request() {
     // The leader calls within a beat anyway.
-    auto calling = membership_.links().call(membership_.member().record().leader, share_request());
+    auto calling = membership_.links().call(membership_.member().record().leader, copy_of(bytes_of(kShareRequest)));
     std::ignore = co_await std::move(calling);
     is_requesting_ = false;
 }

@@ -1,18 +1,11 @@
 #include "member/usage_sender.h"
 
-#include <string_view>
 #include <utility>
 
 #include "control/readiness/usage_codec.h"
+#include "member/calls.h"
 
 namespace penumbra::member {
-
-namespace {
-
-/// A part of a journal begins with its term, which never gets so high.
-constexpr std::string_view kUsageCall = "usage:";
-
-}  // namespace
 
 Task<void> UsageSender::stop() {
     gate_.close();
@@ -60,10 +53,6 @@ Task<Status> UsageSender::send() {
     // The leader checks and stores them now.
     for (const auto& one : surplus) usage_.settle(one, proxy::Usage::Verdict::harmless, Shard::here().now());
     co_return ok();
-}
-
-bool is_usage_call(BytesView call) {
-    return text_of(call).starts_with(kUsageCall);
 }
 
 Status receive_usage(BytesView call, proxy::Usage& usage) {

@@ -32,8 +32,7 @@ class UsageSender {
     StopSignal stop_;
 };
 
-/// Tells the calls of a UsageSender from those of a JournalSender.
-bool is_usage_call(BytesView call);
+/// The call must begin with kUsageCall.
 Status receive_usage(BytesView call, proxy::Usage& usage);
 
 }  // namespace penumbra::member

@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include "member/calls.h"
+
 namespace penumbra::member {
 namespace {
 
@@ -21,7 +23,7 @@ sync::LeaseOrder some_order() {
 
 TEST(LeaseCodec, AnOrderArrivesWhole) {
     const auto call = encode_lease_order(some_order());
-    ASSERT_TRUE(is_lease_order(call));
+    ASSERT_TRUE(text_of(call).starts_with(kLeaseCall));
     const auto order = decode_lease_order(call).value();
     EXPECT_EQ(order.valid_for, Millis(900));
     EXPECT_TRUE(order.new_jobs.at(0).scope.except.at(0).covers_table("shop", "carts"));
@@ -32,7 +34,7 @@ TEST(LeaseCodec, AnOrderArrivesWhole) {
 
 TEST(LeaseCodec, ACutOrderIsRefused) {
     const auto call = encode_lease_order(some_order());
-    for (auto size = call.size() - 1; is_lease_order(BytesView(call).first(size)); --size)
+    for (auto size = call.size() - 1; size >= kLeaseCall.size(); --size)
         EXPECT_FALSE(decode_lease_order(BytesView(call).first(size))) << size;
 }
 
