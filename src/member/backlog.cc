@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/inject.h"
+#include "fleet/wire.h"
 #include "sync/pending/payload.h"
 #include "sync/replay/resync_checkpoints.h"
 
@@ -78,35 +79,27 @@ bool is_for_whole_table(BytesView payload) {
 
 Bytes encode(const BacklogItems& items) {
     Bytes bytes;
-    Writer out(bytes);
-    for (const auto& item : items) {
-        out.u8(static_cast<std::uint8_t>(item.kind));
-        out.u8(item.kind == Kind::late_write ? sync::write_stream(sync::side_of_stream(item.entry.stream))
-                                             : item.entry.stream);
-        out.u32(item.entry.scope);
-        out.i64(item.entry.appended_at);
-        sync::write_run(out, BytesView(item.payload));
-        const bool is_retried = item.kind == Kind::pending && item.entry.is_retried;
-        sync::write_run(out, is_retried ? kRetried : std::string_view(item.reason));
+    fleet::WireWriter<fleet::WireLayout> wire(bytes);
+    for (const auto& [kind, entry, payload, reason] : items) {
+        const std::uint8_t stream =
+            kind == Kind::late_write ? sync::write_stream(sync::side_of_stream(entry.stream)) : entry.stream;
+        const bool is_retried = kind == Kind::pending && entry.is_retried;
+        wire(kind, stream, entry.scope, entry.appended_at, payload, is_retried ? std::string(kRetried) : reason);
     }
     return bytes;
 }
 
 Result<BacklogItems> decode_backlog(BytesView bytes) {
     BacklogItems items;
-    for (Reader in(bytes); !in.done();) {
-        auto& item = items.emplace_back();
-        TRY(const auto kind, in.u8());
-        item.kind = static_cast<BacklogItem::Kind>(kind);
-        TRY(item.entry.stream, in.u8());
-        if (item.kind > Kind::pending || item.entry.stream > (item.kind == Kind::record ? sync::AtRiskLog::kStream : 1))
-            return fail(Errc::malformed, "another proxy sent a journal item of unknown kind");
-        TRY(item.entry.scope, in.u32());
-        TRY(item.entry.appended_at, in.i64());
-        TRY(const auto payload, sync::read_run(in));
-        item.payload = copy_of(payload);
-        TRY(item.reason, sync::read_text(in));
-        item.entry.is_retried = item.kind == Kind::pending && !item.reason.empty();
+    Reader in(bytes);
+    for (fleet::WireReader<fleet::WireLayout> wire(in); !in.done();) {
+        auto& [kind, entry, payload, reason] = items.emplace_back();
+        wire(kind, entry.stream);
+        wire.require(kind <= Kind::pending && entry.stream <= (kind == Kind::record ? sync::AtRiskLog::kStream : 1),
+                     "another proxy sent a journal item of unknown kind");
+        wire(entry.scope, entry.appended_at, payload, reason);
+        TRY(wire.status());
+        entry.is_retried = kind == Kind::pending && !reason.empty();
     }
     return items;
 }
