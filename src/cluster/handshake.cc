@@ -46,8 +46,9 @@ Task<void> run_step(Task<Status> step, Status* result, OneShot<Unit> ended) {
     ended.set(Unit{});
 }
 
-/// Runs a step of the handshake. ConnectionOptions::stop closes the connection, which fails the step.
-Task<Status> until_stopped(Connection* connection, Task<Status> step) {
+/// Runs a step of the handshake, and returns the connection if the step succeeds. ConnectionOptions::stop closes the
+/// connection, which fails the step.
+Task<Result<std::unique_ptr<Connection>>> until_stopped(std::unique_ptr<Connection> connection, Task<Status> step) {
     Status result = ok();
     const OneShot<Unit> wake;
     Gate running;
@@ -56,7 +57,9 @@ Task<Status> until_stopped(Connection* connection, Task<Status> step) {
     co_await wake;
     if (running.holders() > 0) connection->close({Errc::shutting_down, "stopping"});
     co_await running.drained();
-    co_return result;
+    if (result) co_return std::move(connection);
+    Shard::here().dispose(std::move(connection));
+    co_return fail(std::move(result).error());
 }
 
 }  // namespace
@@ -65,26 +68,18 @@ Task<Result<std::unique_ptr<Connection>>> Connection::greet(Endpoint to, Connect
     AWAIT_VALUE(auto stream, dial(to, &options, by));
     auto connection = std::make_unique<Connection>(std::move(stream), options, nullptr);
     connection->stands_for(to);
-    auto starting = until_stopped(connection.get(), connection->start_up(by));
-    auto started = co_await std::move(starting);
-    if (!started) {
-        Shard::here().dispose(std::move(connection));
-        co_return fail(std::move(started).error());
-    }
-    co_return std::move(connection);
+    auto starting = connection->start_up(by);
+    auto started = co_await until_stopped(std::move(connection), std::move(starting));
+    co_return started;
 }
 
 Task<Result<std::unique_ptr<Connection>>> Connection::open(Endpoint to, ConnectionOptions options, Owner* owner,
                                                            Deadline by) {
     AWAIT_VALUE(auto connection, greet(to, std::move(options), by));
-    auto entering = until_stopped(connection.get(), connection->enter(by));
-    auto ready = co_await std::move(entering);
-    if (!ready) {
-        Shard::here().dispose(std::move(connection));
-        co_return fail(std::move(ready).error());
-    }
-    connection->set_owner(owner);
-    co_return std::move(connection);
+    auto entering = connection->enter(by);
+    auto ready = co_await until_stopped(std::move(connection), std::move(entering));
+    if (ready) ready.value()->set_owner(owner);
+    co_return ready;
 }
 
 Task<Status> Connection::enter(Deadline by) {
