@@ -101,15 +101,13 @@ Task<Status> FleetNode::join(Services services, journal::Journal* records, std::
                        "it has handed them to the leader");
     }
     CO_TRY(auto of_member, options(std::move(version)));
-    auto done = co_await context.owed_schema->load();
-    CO_TRY(done);
+    AWAIT_OK(context.owed_schema->load());
 
     const auto by = Deadline::in(Shard::here().clock(), with_->settings.start_timeout());
     // A proxy that was added beside a single process must not begin with another state than that one has.
     std::optional<fleet::Record> first;
     if (context.options.ring->lists_us_first() && !is_worker) first = member::first_record(state(), self_);
-    done = co_await store_.require_record(first);
-    CO_TRY(done);
+    AWAIT_OK(store_.require_record(first));
 
     if (!is_worker) co_await take_first_look();
 
@@ -133,8 +131,8 @@ Task<Status> FleetNode::join(Services services, journal::Journal* records, std::
     context.await_abandoned_writes = [this, &control = Shard::here()](routing::Side side) {
         return run_on<bool>(control, [this, side] { return await_abandoned_writes(side); });
     };
-    done = co_await membership_->start(by);
-    co_return done;
+    auto started = co_await membership_->start(by);
+    co_return started;
 }
 
 void FleetNode::connect_shares() {
@@ -479,12 +477,10 @@ Task<Status> FleetNode::start_workflow() {
     written_tables();
     const auto& member = membership_->member();
     const auto term = member.record().term;
-    Status done = ok();
     if (const auto until = unreviewed_until_) {
         const auto context = member::backlog_context(member, self_, migrations_, with_->default_phase(),
                                                      with_->proxy.router()->schema());
-        done = co_await backlog_->review(*until, &context);
-        CO_TRY(done);
+        AWAIT_OK(backlog_->review(*until, &context));
         if (routed_term_ == term) unreviewed_until_.reset();
     }
     auto opening = opener_.run([this] { return control::StateStore::open(place_); });
@@ -498,13 +494,11 @@ Task<Status> FleetNode::start_workflow() {
     workflow_ = std::make_unique<Workflow>(*with_, std::move(store), membership_.get());
     workflow_term_ = term;
     workflow_routes_ = true;
-    done = co_await workflow_->start();
-    CO_TRY(done);
+    AWAIT_OK(workflow_->start());
     receiver_ = std::make_unique<member::JournalReceiver>(*membership_, *backlog_, workflow_->coordinator());
-    done = co_await receiver_->start();
-    if (done) done = co_await workflow_->start_upkeep();
-    if (done) done = co_await workflow_->start_rollouts();
-    CO_TRY(done);
+    AWAIT_OK(receiver_->start());
+    AWAIT_OK(workflow_->start_upkeep());
+    AWAIT_OK(workflow_->start_rollouts());
     takes_journals_ = true;
     workflow_->attach(*admin_, api_);
     co_return ok();

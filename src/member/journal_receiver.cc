@@ -194,9 +194,8 @@ Task<Status> JournalReceiver::doubt_lost(fleet::Scopes scopes, sync::TableKeys t
                                  Shard::here().clock().wall_micros()}});
             sync::encode_owed_resync({table->keyspace, table->name, {}}, requests.back().payload);
         }
-        auto added = co_await backlog_.add(&requests, nullptr);
-        if (added) added = co_await membership_.announce_pending();
-        CO_TRY(std::move(added));
+        AWAIT_OK(backlog_.add(&requests, nullptr));
+        AWAIT_OK(membership_.announce_pending());
     }
     doubt(scopes, tables, [](sync::Extent rows) { return control::event::JournalLost{std::move(rows)}; });
     auto stored = co_await coordinator_.book().flush();
@@ -206,9 +205,8 @@ Task<Status> JournalReceiver::doubt_lost(fleet::Scopes scopes, sync::TableKeys t
 Task<Status> JournalReceiver::give_up(MemberId of) {
     const auto scopes = awaited_from(of);
     const auto tables = membership_.awaited_tables();
-    auto stored = co_await doubt_lost(scopes, tables);
-    if (stored) stored = co_await conclude(of, scopes);
-    CO_TRY(std::move(stored));
+    AWAIT_OK(doubt_lost(scopes, tables));
+    AWAIT_OK(conclude(of, scopes));
     ended_.insert(of);
     membership_.input([of](fleet::Member& member, SteadyTime now) { member.journal_lost(of, now); });
     if (!scopes.empty())
@@ -225,14 +223,12 @@ Task<Status> JournalReceiver::poll() {
     const auto& with = coordinator_.surroundings();
     const bool lacked_cluster = std::exchange(lacks_cluster_, !with.source.is_up() || !with.target.is_up());
     if (lacked_cluster) waiting_since_ = Shard::here().now();
-    Status done = ok();
     for (const auto& [term, journal] : record->journals) {
         if (journal.member == membership_.member().self()) {
-            done = co_await close(journal.member);
+            AWAIT_OK(close(journal.member));
         } else if (give_up_at(journal).passed(Shard::here().now())) {
-            done = co_await give_up(journal.member);
+            AWAIT_OK(give_up(journal.member));
         }
-        CO_TRY(done);
     }
     if (const auto ids = verified(); !ids.empty() && membership_.store_is_ok())
         membership_.input([&](fleet::Member& member, SteadyTime now) { member.verified(ids, now); });

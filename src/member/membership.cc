@@ -385,14 +385,13 @@ Task<Status> Membership::settle_all() {
     told_ = part();
     auto told = proxy_.take_part(*told_);
     co_await std::move(told);
-    auto done = co_await process_.follow(known);
-    CO_TRY(done);
+    AWAIT_OK(process_.follow(known));
     routed_ = known->term;
     routed_epoch_ = known->epoch;
     tell_shards();
     changed_.notify();
     auto settling = proxy_.settle_all(moving_scopes(), Deadline::in(control_.clock(), kSettle));
-    done = co_await std::move(settling);
+    auto done = co_await std::move(settling);
     co_return done;
 }
 
