@@ -78,7 +78,7 @@ bool Api::is_ready() const {
 
 Task<Result<http::Response>> Api::route(http::Request request, Role role) {
     const auto* found = find_route(request.method, request.path);
-    if (found && found->handler && has(found->needs)) {
+    if (found && found->handler) {
         const Call call{*this, request, role};
         auto answering = found->handler(call);
         auto answer = co_await std::move(answering);
@@ -90,30 +90,6 @@ Task<Result<http::Response>> Api::route(http::Request request, Role role) {
         {Errc::not_found, fmt::format("{} allows {}, not {}", path_of(request), methods, request.method)}, {}, 405);
     response.headers = {{"Allow", methods}};
     co_return response;
-}
-
-bool Api::has(Part part) const {
-    switch (part) {
-        case Part::none:
-            return true;
-        case Part::settings:
-            return options_.settings != nullptr;
-        case Part::schema_changes:
-            return options_.schema_changes != nullptr;
-        case Part::schema_copy:
-            return options_.schema_copy != nullptr;
-        case Part::set_aside:
-            return options_.set_aside != nullptr;
-        case Part::undo:
-            return options_.undo != nullptr;
-        case Part::roles:
-            return options_.roles != nullptr;
-        case Part::rollouts:
-            return options_.rollouts != nullptr;
-        case Part::at_risk:
-            return coordinator_.surroundings().evidence.at_risk != nullptr;
-    }
-    return false;
 }
 
 namespace {
@@ -224,7 +200,7 @@ Task<Result<http::Response>> Api::events(Role role) {
     out["status"] = co_await status_json();
     out["migrations"] = migrations_json(Shard::here().clock().wall_micros());
     AWAIT_VALUE(out["jobs"], jobs_json());
-    if (options_.rollouts) out["rollouts"] = rollouts_json(*options_.rollouts, kEndedRolloutsShown);
+    out["rollouts"] = rollouts_json(*options_.rollouts, kEndedRolloutsShown);
     out["role"] = as_json(to_string(role));
     auto response = http::json_response(out);
     response.body.pop_back();  // its line end: an event is one line

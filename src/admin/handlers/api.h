@@ -27,12 +27,12 @@
 
 namespace penumbra::admin {
 
-/// What the API tells and nobody below knows.
+/// What the API tells and nobody below knows. Each pointer is required by the routes that use it.
 struct ApiOptions {
     std::string version;
-    Endpoint listen;                             ///< where clients connect
-    SteadyTime started;                          ///< of the process
-    const config::Registry* settings = nullptr;  ///< listed when there
+    Endpoint listen;     ///< where clients connect
+    SteadyTime started;  ///< of the process
+    const config::Registry* settings = nullptr;
     const schema::SchemaChanges* schema_changes = nullptr;
     schema::SchemaCopy* schema_copy = nullptr;
     control::SetAside* set_aside = nullptr;
@@ -66,7 +66,6 @@ class Api {
     friend std::span<const Route> routes();
 
     Task<Result<http::Response>> route(http::Request request, Role role);
-    bool has(Part part) const;
     Task<Result<http::Response>> status();
     /// api_overview.cc
     Task<Result<http::Response>> overview(http::Query query, Role role);

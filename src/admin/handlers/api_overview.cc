@@ -64,7 +64,7 @@ Task<Result<http::Response>> Api::overview(http::Query query, Role role) {
     const auto all = rated_migrations();
     status_object["serving"] = serving_of(all);
     auto found = asked.select(all);
-    if (asked.rollout && options_.rollouts) {
+    if (asked.rollout) {
         CO_TRY(const auto rollout, options_.rollouts->find(*asked.rollout));
         keep_members_of(*rollout, found);
     }
@@ -73,7 +73,7 @@ Task<Result<http::Response>> Api::overview(http::Query query, Role role) {
     const auto errors = status_object.at("requests").at("errors").to_number<std::uint64_t>();
     out["status"] = std::move(status_object);
     out["role"] = to_string(role);
-    out["rollouts"] = options_.rollouts ? rollouts_json(*options_.rollouts, kEndedRolloutsShown) : boost::json::array();
+    out["rollouts"] = rollouts_json(*options_.rollouts, kEndedRolloutsShown);
     out["counts"] = counts_json(all);
     out["errors"] = errors_json(all, recent_errors_.read(Shard::here().clock().now(), errors));
     out["total"] = found.size();

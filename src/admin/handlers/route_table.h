@@ -1,6 +1,5 @@
 #pragma once
 
-#include <cstdint>
 #include <span>
 #include <string>
 #include <string_view>
@@ -25,25 +24,11 @@ struct Call {
     const std::string& name() const { return request.path[2]; }
 };
 
-/// An optional part of ApiOptions. Its routes do not exist without it.
-enum class Part : std::uint8_t {
-    none,
-    settings,
-    schema_changes,
-    schema_copy,
-    set_aside,
-    undo,
-    roles,
-    rollouts,
-    at_risk
-};
-
 struct Route {
     std::string_view method;
     std::string_view path;  ///< "/v1/migrations/{migration}/copy"
     /// Null if AdminServer answers, because the route needs no workflow.
     Task<Result<http::Response>> (*handler)(const Call&) = nullptr;
-    Part needs = Part::none;
 };
 
 /// Every request that the API answers, besides the dashboard's files. A test holds openapi.json against this list.
