@@ -12,7 +12,6 @@
 #include "admin/documents/masking.h"
 #include "admin/documents/problem.h"
 #include "admin/documents/reads_json.h"
-#include "admin/handlers/rollouts.h"
 #include "admin/handlers/route_table.h"
 #include "admin/routes/routes.h"
 
@@ -60,7 +59,8 @@ Task<http::Response> Api::handle(http::Request request, Identity caller) {
         log_.info("admin request", {kv("from", caller.name), kv("request", request.method + " " + path_of(request))});
     request.by = std::move(caller.name);
     const auto path = request.path;
-    auto answer = co_await route(std::move(request), caller.role);
+    Call call{std::move(request), caller.role};
+    auto answer = co_await route(std::move(call));
     if (answer && caller.role == Role::viewer) mask_values(path, answer.value());
     if (answer) co_return std::move(answer).value();
     co_return http::error_response(answer.error(), remedy_of(answer.error().code, path));
@@ -76,18 +76,17 @@ bool Api::is_ready() const {
                                [&](routing::Side side) { return surroundings.cluster(side).status().nodes_up > 0; });
 }
 
-Task<Result<http::Response>> Api::route(http::Request request, Role role) {
-    const auto* found = find_route(request.method, request.path);
+Task<Result<http::Response>> Api::route(Call call) {
+    const auto* found = find_route(call.method, call.path);
     if (found && found->handler) {
-        const Call call{*this, request, role};
-        auto answering = found->handler(call);
+        auto answering = found->handler(*this, std::move(call));
         auto answer = co_await std::move(answering);
         co_return answer;
     }
-    const auto methods = methods_of(request.path);
-    if (found || methods.empty()) co_return no_such_path(request);
+    const auto methods = methods_of(call.path);
+    if (found || methods.empty()) co_return no_such_path(call);
     auto response = http::error_response(
-        {Errc::not_found, fmt::format("{} allows {}, not {}", path_of(request), methods, request.method)}, {}, 405);
+        {Errc::not_found, fmt::format("{} allows {}, not {}", path_of(call), methods, call.method)}, {}, 405);
     response.headers = {{"Allow", methods}};
     co_return response;
 }
@@ -110,40 +109,39 @@ json::object Api::json_of(const control::Migration& migration, std::int64_t now)
     return out;
 }
 
-Result<http::Response> Api::list_migrations(const http::Query& query) const {
-    TRY(const auto listing, Listing::parse(query, {"phase"}, "name", UnknownParameter::ignored));
-    return http::json_response(listing.page("migrations", migrations_json(Shard::here().clock().wall_micros())));
+Task<Result<http::Response>> Api::list_migrations(Call call) const {
+    CO_TRY(const auto listing, Listing::parse(call.query, {"phase"}, "name", UnknownParameter::ignored));
+    co_return http::json_response(listing.page("migrations", migrations_json(Shard::here().clock().wall_micros())));
 }
 
-Result<http::Response> Api::show_migration(const std::string& name) const {
-    TRY(const auto migration, coordinator_.find(name));
+Task<Result<http::Response>> Api::show_migration(Call call) const {
+    CO_TRY(const auto migration, coordinator_.find(call.name()));
     auto shown = json_of(migration, Shard::here().clock().wall_micros());
     const auto removal = coordinator_.check_removal(migration);
     shown["delete_refused"] = removal ? json::value() : json::value(removal.error().what);
-    return http::json_response(shown);
+    co_return http::json_response(shown);
 }
 
-Task<Result<http::Response>> Api::remove(std::string name, std::string by) {
-    AWAIT_VALUE(const auto migration, coordinator_.remove(std::move(name), std::move(by)));
+Task<Result<http::Response>> Api::remove(Call call) {
+    AWAIT_VALUE(const auto migration, coordinator_.remove(call.name(), call.by));
     co_return http::json_response(json_of(migration, Shard::here().clock().wall_micros()));
 }
 
-Task<Result<http::Response>> Api::change(std::string name, Command command, std::string body, std::string by) {
-    const std::vector<std::string> path{"v1", "migrations", name};
-    CO_TRY(auto order, parse_change(std::move(name), command, body));
-    order.by = std::move(by);
+Task<Result<http::Response>> Api::change(Call call, Command command) {
+    CO_TRY(auto order, parse_change(call.name(), command, call.body));
+    order.by = call.by;
     const auto report = co_await coordinator_.change(std::move(order));
     if (!report.refusal) co_return http::json_response(to_json(report));
     const auto remedy = remedy_of(report);
     const auto code = report.refusal->code;
-    co_return http::error_response(*report.refusal, remedy.empty() ? remedy_of(code, path) : remedy, 0,
+    co_return http::error_response(*report.refusal, remedy.empty() ? remedy_of(code, call.path) : remedy, 0,
                                    to_json(report));
 }
 
-Result<http::Response> Api::tenants(const http::Request& request) const {
-    const bool is_list = request.path.size() == 2;
-    TRY(const auto listing, Listing::parse(is_list ? request.query : http::Query(), {"phase", "migration"}, "tenant",
-                                           UnknownParameter::ignored));
+Task<Result<http::Response>> Api::tenants(Call call) const {
+    const bool is_list = call.path.size() == 2;
+    CO_TRY(const auto listing, Listing::parse(is_list ? call.query : http::Query(), {"phase", "migration"}, "tenant",
+                                              UnknownParameter::ignored));
     const auto now = Shard::here().clock().wall_micros();
     const auto describe = [this, now](const std::string& tenant, const control::Migration& migration) {
         const auto owed = coordinator_.owed(migration);
@@ -161,20 +159,20 @@ Result<http::Response> Api::tenants(const http::Request& request) const {
         for (const auto& tenant : migration.scope.tenants) {
             if (is_list) {
                 all.push_back(describe(tenant, migration));
-            } else if (tenant == request.path[2]) {
+            } else if (tenant == call.name()) {
                 if (found) {
-                    return fail(Errc::conflict, fmt::format("tenant '{}' belongs to two migrations, '{}' and '{}'",
-                                                            tenant, found->name, migration.name));
+                    co_return fail(Errc::conflict, fmt::format("tenant '{}' belongs to two migrations, '{}' and '{}'",
+                                                               tenant, found->name, migration.name));
                 }
                 found = &migration;
             }
         }
     }
     if (!is_list) {
-        if (!found) return fail(Errc::not_found, fmt::format("no migration has a tenant '{}'", request.path[2]));
-        return http::json_response(describe(request.path[2], *found));
+        if (!found) co_return fail(Errc::not_found, fmt::format("no migration has a tenant '{}'", call.name()));
+        co_return http::json_response(describe(call.name(), *found));
     }
-    return http::json_response(listing.page("tenants", std::move(all)));
+    co_return http::json_response(listing.page("tenants", std::move(all)));
 }
 
 json::array Api::migrations_json(std::int64_t now) const {
@@ -195,20 +193,20 @@ Task<Result<json::array>> Api::jobs_json() {
     co_return all;
 }
 
-Task<Result<http::Response>> Api::events(Role role) {
+Task<Result<http::Response>> Api::events(Call call) {
     json::object out;
     out["status"] = co_await status_json();
     out["migrations"] = migrations_json(Shard::here().clock().wall_micros());
     AWAIT_VALUE(out["jobs"], jobs_json());
-    out["rollouts"] = rollouts_json(*options_.rollouts, kEndedRolloutsShown);
-    out["role"] = as_json(to_string(role));
+    out["rollouts"] = rollouts_json(kEndedRolloutsShown);
+    out["role"] = as_json(to_string(call.role));
     auto response = http::json_response(out);
     response.body.pop_back();  // its line end: an event is one line
     response.again_after = kEventPause;
     co_return response;
 }
 
-Task<Result<http::Response>> Api::status() {
+Task<Result<http::Response>> Api::status(Call) {
     // Status must stay quick while a cluster is frozen, and cheap when it is polled.
     const auto clients = co_await coordinator_.other_clients(Seconds(2), Millis(300));
     auto out = co_await status_json();
@@ -293,12 +291,12 @@ Task<json::object> Api::status_json() {
     co_return out;
 }
 
-Task<Result<http::Response>> Api::finish() {
+Task<Result<http::Response>> Api::finish(Call) {
     const auto report = co_await coordinator_.finish();
     co_return http::json_response(to_json(report));
 }
 
-http::Response Api::settings() const {
+Task<Result<http::Response>> Api::settings(Call) const {
     json::array all;
     for (const auto* setting : options_.settings->all()) {
         json::object one;
@@ -311,7 +309,7 @@ http::Response Api::settings() const {
     }
     json::object out;
     out["settings"] = std::move(all);
-    return http::json_response(out);
+    co_return http::json_response(out);
 }
 
 }  // namespace penumbra::admin

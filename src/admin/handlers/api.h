@@ -65,52 +65,78 @@ class Api {
   private:
     friend std::span<const Route> routes();
 
-    Task<Result<http::Response>> route(http::Request request, Role role);
-    Task<Result<http::Response>> status();
-    /// api_overview.cc
-    Task<Result<http::Response>> overview(http::Query query, Role role);
-    Result<http::Response> history(const http::Query& query) const;
+    /// In /v1/events and /v1/overview.
+    static constexpr std::size_t kEndedRolloutsShown = 5;
+
+    using SetAsideAction = Task<Result<control::SetAsideReport>> (control::SetAside::*)(control::SetAsideOrder);
+    using ClusterAction = Task<Result<control::ClusterReport>> (control::ClusterLifecycle::*)(control::ClusterOrder);
+
+    Task<Result<http::Response>> route(Call call);
+
+    Task<Result<http::Response>> status(Call call);
     /// Status, all migrations and jobs in one, again and again.
-    Task<Result<http::Response>> events(Role role);
+    Task<Result<http::Response>> events(Call call);
+    Task<Result<http::Response>> list_migrations(Call call) const;
+    Task<Result<http::Response>> show_migration(Call call) const;
+    Task<Result<http::Response>> remove(Call call);
+    Task<Result<http::Response>> change(Call call, control::Command command);
+    Task<Result<http::Response>> tenants(Call call) const;
+    Task<Result<http::Response>> finish(Call call);
+    Task<Result<http::Response>> settings(Call call) const;
+    /// api_audit.cc
+    Task<Result<http::Response>> audit(Call call);
+    /// api_check.cc
+    Task<Result<http::Response>> check(Call call);
+    /// api_failover.cc
+    Task<Result<http::Response>> fail_over(Call call);
+    Task<Result<http::Response>> list_at_risk(Call call);
+    Task<Result<http::Response>> drop_at_risk(Call call);
+    Task<Result<http::Response>> order_cluster(Call call, ClusterAction action);
+    /// api_jobs.cc
+    Task<Result<http::Response>> start_job(Call call, control::JobKind kind);
+    Task<Result<http::Response>> list_jobs(Call call);
+    Task<Result<http::Response>> show_job(Call call);
+    Task<Result<http::Response>> stop_job(Call call);
+    /// Pauses or resumes, or takes new limits from the body.
+    Task<Result<http::Response>> pace_job(Call call);
+    Task<Result<http::Response>> cleanup(Call call);
+    /// api_journal.cc
+    Task<Result<http::Response>> journal(Call call);
+    Task<Result<http::Response>> list_set_aside(Call call);
+    Task<Result<http::Response>> order_set_aside(Call call, SetAsideAction action);
+    /// api_overview.cc
+    Task<Result<http::Response>> overview(Call call);
+    Task<Result<http::Response>> history(Call call) const;
+    /// api_roles.cc. A diff is the dry run of a copy.
+    Task<Result<http::Response>> copy_roles(Call call);
+    /// api_rollouts.cc
+    Task<Result<http::Response>> list_rollouts(Call call) const;
+    Task<Result<http::Response>> show_rollout(Call call) const;
+    Task<Result<http::Response>> create_rollout(Call call);
+    Task<Result<http::Response>> order_rollout(Call call, control::Rollouts::Order order);
+    /// api_schema.cc
+    Task<Result<http::Response>> schema_diff(Call call);
+    Task<Result<http::Response>> schema_copy(Call call);
+    Task<Result<http::Response>> schema_changes(Call call) const;
+    /// api_scopes.cc
+    Task<Result<http::Response>> create(Call call);
+    Task<Result<http::Response>> edit(Call call);
+    Task<Result<http::Response>> unmatched_tenants(Call call);
+    /// api_tenants.cc
+    Task<Result<http::Response>> discover_tenants(Call call);
+    /// api_undo.cc
+    Task<Result<http::Response>> list_undo(Call call);
+    Task<Result<http::Response>> change_undo(Call call, control::RepairUndo::Action action);
+
     Task<Result<boost::json::array>> jobs_json();
+    /// All active rollouts and the `ended` latest others, newest first, without their plans and events.
+    boost::json::array rollouts_json(std::size_t ended) const;
     boost::json::array migrations_json(std::int64_t now) const;
     boost::json::object json_of(const control::Migration& migration, std::int64_t now) const;
     std::vector<RatedMigration> rated_migrations() const;
     boost::json::object serving_of(const std::vector<RatedMigration>& all) const;
     Task<boost::json::object> status_json();
     Task<boost::json::object> status_without_migrations();
-    Result<http::Response> list_migrations(const http::Query& query) const;
-    Result<http::Response> show_migration(const std::string& name) const;
-    Task<Result<http::Response>> remove(std::string name, std::string by);
-    Task<Result<http::Response>> change(std::string name, control::Command command, std::string body, std::string by);
-    /// api_scopes.cc
-    Task<Result<http::Response>> create(std::string body, std::string by);
-    Task<Result<http::Response>> edit(std::string name, std::string body, std::string by);
-    /// api_check.cc
-    Task<Result<http::Response>> check();
-    /// api_jobs.cc
-    Task<Result<http::Response>> start_job(std::string name, control::JobKind kind, std::string body, std::string by);
-    Task<Result<http::Response>> list_jobs(http::Query query);
-    Task<Result<http::Response>> show_job(http::Request request);
-    Task<Result<http::Response>> stop_job(http::Request request);
-    /// Without `paused`, the body has the new limits.
-    Task<Result<http::Response>> pace_job(http::Request request, std::optional<bool> paused);
-    Task<Result<http::Response>> cleanup(std::string name, std::string body, std::string by);
-    Result<http::Response> tenants(const http::Request& request) const;
-    Task<Result<http::Response>> journal();
-    Task<Result<http::Response>> finish();
-    Task<Result<http::Response>> list_set_aside(http::Request request);
-    using SetAsideAction = Task<Result<control::SetAsideReport>> (control::SetAside::*)(control::SetAsideOrder);
-    /// `participle` is a literal, for the summary of a dry run.
-    Task<Result<http::Response>> order_set_aside(http::Request request, SetAsideAction action,
-                                                 std::string_view participle);
-    /// api_audit.cc. Without a migration: of all.
-    Task<Result<http::Response>> audit(std::optional<std::string> migration, http::Query query);
-    http::Response settings() const;
-    /// api_schema.cc
-    Task<Result<http::Response>> schema_diff();
-    Task<Result<http::Response>> schema_copy(http::Request request);
-    http::Response schema_changes() const;
 
     control::Coordinator& coordinator_;
     ApiOptions options_;

@@ -7,10 +7,11 @@
 
 namespace penumbra::admin {
 
-Task<Result<http::Response>> Api::audit(std::optional<std::string> migration, http::Query query) {
+Task<Result<http::Response>> Api::audit(Call call) {
     constexpr std::size_t kLatest = 1000;
+    const auto migration = call.migration();
     const auto unknown = migration ? UnknownParameter::ignored : UnknownParameter::refused;
-    CO_TRY(const auto listing, Listing::parse(query, {"migration", "command", "outcome", "by"}, "", unknown));
+    CO_TRY(const auto listing, Listing::parse(call.query, {"migration", "command", "outcome", "by"}, "", unknown));
     auto reading = migration ? coordinator_.audit(*migration, kLatest) : coordinator_.audit(kLatest);
     AWAIT_VALUE(const auto entries, std::move(reading));
     boost::json::array all;

@@ -10,7 +10,7 @@ namespace penumbra::admin {
 
 namespace json = boost::json;
 
-Task<Result<http::Response>> Api::check() {
+Task<Result<http::Response>> Api::check(Call) {
     AWAIT_VALUE(const auto findings, coordinator_.preflight());
     json::array checks;
     for (const auto& finding : findings) {

@@ -87,8 +87,8 @@ Result<control::PaceChange> parse_pace(std::string_view text) {
 
 }  // namespace
 
-Task<Result<http::Response>> Api::start_job(std::string name, JobKind kind, std::string body, std::string by) {
-    CO_TRY(auto members, Body::parse(body));
+Task<Result<http::Response>> Api::start_job(Call call, JobKind kind) {
+    CO_TRY(auto members, Body::parse(call.body));
     bool repair = false;
     auto mandate = control::RepairMandate::keep_newer;
     control::VerifyExtent extent;
@@ -102,17 +102,16 @@ Task<Result<http::Response>> Api::start_job(std::string name, JobKind kind, std:
     CO_TRY(const auto change, pace_of(members));
     CO_TRY(const bool dry_run, members.boolean("dry_run"));
     CO_TRY(members.finish());
-    if (dry_run) co_return preview_job(coordinator_, name, kind, repair);
-    AWAIT_VALUE(const auto view,
-                coordinator_.start_job(std::move(name), kind, repair, change, std::move(by), mandate, extent));
+    if (dry_run) co_return preview_job(coordinator_, call.name(), kind, repair);
+    AWAIT_VALUE(const auto view, coordinator_.start_job(call.name(), kind, repair, change, call.by, mandate, extent));
     co_return http::json_response(to_json(view), 202);
 }
 
-Task<Result<http::Response>> Api::cleanup(std::string name, std::string body, std::string by) {
-    CO_TRY(auto members, Body::parse(body));
+Task<Result<http::Response>> Api::cleanup(Call call) {
+    CO_TRY(auto members, Body::parse(call.body));
     control::CleanupOrder order;
-    order.migration = std::move(name);
-    order.by = std::move(by);
+    order.migration = call.name();
+    order.by = call.by;
     CO_TRY(const bool dry_run, members.boolean("dry_run"));
     CO_TRY(const bool deletes_counters, members.boolean("delete_counters"));
     if (deletes_counters) order.counters = control::Counters::everywhere;
@@ -131,33 +130,34 @@ Task<Result<http::Response>> Api::cleanup(std::string name, std::string body, st
     co_return http::json_response(to_json(view), 202);
 }
 
-Task<Result<http::Response>> Api::list_jobs(http::Query query) {
+Task<Result<http::Response>> Api::list_jobs(Call call) {
     CO_TRY(const auto listing,
-           Listing::parse(query, {"migration", "kind", "state"}, "migration", UnknownParameter::refused));
+           Listing::parse(call.query, {"migration", "kind", "state"}, "migration", UnknownParameter::refused));
     AWAIT_VALUE(auto jobs, jobs_json());
     co_return http::json_response(listing.page("jobs", std::move(jobs)));
 }
 
-Task<Result<http::Response>> Api::show_job(http::Request request) {
-    CO_TRY(const auto id, parse_job_id(request.path[2]));
+Task<Result<http::Response>> Api::show_job(Call call) {
+    CO_TRY(const auto id, parse_job_id(call.name()));
     AWAIT_VALUE(const auto view, coordinator_.job(id));
     co_return http::json_response(to_json(view));
 }
 
-Task<Result<http::Response>> Api::stop_job(http::Request request) {
-    CO_TRY(const auto id, parse_job_id(request.path[2]));
-    AWAIT_VALUE(const auto view, coordinator_.stop_job(id, std::move(request.by)));
+Task<Result<http::Response>> Api::stop_job(Call call) {
+    CO_TRY(const auto id, parse_job_id(call.name()));
+    AWAIT_VALUE(const auto view, coordinator_.stop_job(id, call.by));
     co_return http::json_response(to_json(view));
 }
 
-Task<Result<http::Response>> Api::pace_job(http::Request request, std::optional<bool> paused) {
-    CO_TRY(const auto id, parse_job_id(request.path[2]));
+Task<Result<http::Response>> Api::pace_job(Call call) {
+    CO_TRY(const auto id, parse_job_id(call.name()));
     control::PaceChange change;
-    change.paused = paused;
-    if (!paused) {
-        CO_TRY(change, parse_pace(request.body));
+    if (call.path.back() == "pace") {
+        CO_TRY(change, parse_pace(call.body));
+    } else {
+        change.paused = call.path.back() == "pause";
     }
-    AWAIT_VALUE(const auto view, coordinator_.change_pace(id, change, std::move(request.by)));
+    AWAIT_VALUE(const auto view, coordinator_.change_pace(id, change, call.by));
     co_return http::json_response(to_json(view));
 }
 

@@ -128,14 +128,9 @@ Status check_drop(const ParsedOrder& parsed) {
     return ok();
 }
 
-/// Of /v1/migrations/NAME/set-aside; nothing for /v1/set-aside.
-std::optional<std::string> migration_in(const http::Request& request) {
-    return request.path[1] == "migrations" ? std::optional(request.path[2]) : std::nullopt;
-}
-
 }  // namespace
 
-Task<Result<http::Response>> Api::journal() {
+Task<Result<http::Response>> Api::journal(Call) {
     const auto& surroundings = coordinator_.surroundings();
     const auto now = Shard::here().clock().wall_micros();
     const auto total = surroundings.owed.total();
@@ -168,9 +163,9 @@ Task<Result<http::Response>> Api::journal() {
     co_return http::json_response(out);
 }
 
-Task<Result<http::Response>> Api::list_set_aside(http::Request request) {
-    const auto migration = migration_in(request);
-    CO_TRY(const auto listing, Listing::parse(request.query, {}, "", UnknownParameter::ignored));
+Task<Result<http::Response>> Api::list_set_aside(Call call) {
+    const auto migration = call.migration();
+    CO_TRY(const auto listing, Listing::parse(call.query, {}, "", UnknownParameter::ignored));
     AWAIT_VALUE(const auto views, options_.set_aside->list(migration, kListed));
     json::array all;
     for (const auto& view : views) all.push_back(to_json(view));
@@ -184,16 +179,18 @@ Task<Result<http::Response>> Api::list_set_aside(http::Request request) {
     co_return http::json_response(out);
 }
 
-Task<Result<http::Response>> Api::order_set_aside(http::Request request, SetAsideAction action,
-                                                  std::string_view participle) {
-    CO_TRY(auto parsed, parse_order(migration_in(request), request.body));
-    parsed.order.by = std::move(request.by);
+Task<Result<http::Response>> Api::order_set_aside(Call call, SetAsideAction action) {
+    CO_TRY(auto parsed, parse_order(call.migration(), call.body));
+    parsed.order.by = call.by;
     if (action == &control::SetAside::drop) {
         CO_TRY(check_drop(parsed));
     }
     auto acting = (options_.set_aside->*action)(parsed.order);
     AWAIT_VALUE(const auto report, std::move(acting));
     if (!parsed.order.dry_run) co_return http::json_response(to_json(report));
+    const auto* participle = action == &control::SetAside::retry    ? "retried"
+                             : action == &control::SetAside::resync ? "resynced"
+                                                                    : "dropped";
     auto summary = fmt::format("{} would be {}", plural(report.done.size(), "rejected write"), participle);
     if (!report.failed.empty()) summary = fmt::format("there is no entry {}", report.failed.front().entry);
     co_return http::json_response(preview_json(to_json(report), report.failed.empty(), summary));

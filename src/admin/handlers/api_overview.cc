@@ -8,7 +8,6 @@
 #include "admin/documents/overview.h"
 #include "admin/documents/readiness_json.h"
 #include "admin/handlers/api.h"
-#include "admin/handlers/rollouts.h"
 #include "http/problem.h"
 
 namespace penumbra::admin {
@@ -52,13 +51,13 @@ boost::json::object Api::serving_of(const std::vector<RatedMigration>& all) cons
     return out;
 }
 
-Result<http::Response> Api::history(const http::Query& query) const {
-    TRY(const auto document, history_json(coordinator_.history(), query, Shard::here().clock().wall_micros()));
-    return http::json_response(document);
+Task<Result<http::Response>> Api::history(Call call) const {
+    CO_TRY(const auto document, history_json(coordinator_.history(), call.query, Shard::here().clock().wall_micros()));
+    co_return http::json_response(document);
 }
 
-Task<Result<http::Response>> Api::overview(http::Query query, Role role) {
-    CO_TRY(const auto asked, OverviewQuery::parse(query));
+Task<Result<http::Response>> Api::overview(Call call) {
+    CO_TRY(const auto asked, OverviewQuery::parse(call.query));
     auto status_object = co_await status_without_migrations();
 
     const auto all = rated_migrations();
@@ -72,8 +71,8 @@ Task<Result<http::Response>> Api::overview(http::Query query, Role role) {
     boost::json::object out;
     const auto errors = status_object.at("requests").at("errors").to_number<std::uint64_t>();
     out["status"] = std::move(status_object);
-    out["role"] = to_string(role);
-    out["rollouts"] = rollouts_json(*options_.rollouts, kEndedRolloutsShown);
+    out["role"] = to_string(call.role);
+    out["rollouts"] = rollouts_json(kEndedRolloutsShown);
     out["counts"] = counts_json(all);
     out["errors"] = errors_json(all, recent_errors_.read(Shard::here().clock().now(), errors));
     out["total"] = found.size();

@@ -50,17 +50,17 @@ control::AuditEntry audit_of(const Result<schema::SchemaCopy::Report>& copied, c
 
 }  // namespace
 
-http::Response Api::schema_changes() const {
+Task<Result<http::Response>> Api::schema_changes(Call) const {
     json::array all;
     const auto map = coordinator_.surroundings().target.status().keyspace_map;
     for (const auto& record : options_.schema_changes->list()) all.push_back(as_object(record, map.get()));
     json::object out;
     out["total"] = options_.schema_changes->total();
     out["schema_changes"] = std::move(all);
-    return http::json_response(out);
+    co_return http::json_response(out);
 }
 
-Task<Result<http::Response>> Api::schema_diff() {
+Task<Result<http::Response>> Api::schema_diff(Call) {
     AWAIT_VALUE(auto found, options_.schema_copy->diff());
     const auto& with = coordinator_.surroundings();
     std::set<std::string> keyspaces;
@@ -77,18 +77,18 @@ Task<Result<http::Response>> Api::schema_diff() {
     co_return http::json_response(out);
 }
 
-Task<Result<http::Response>> Api::schema_copy(http::Request request) {
-    CO_TRY(auto body, Body::parse(request.body));
+Task<Result<http::Response>> Api::schema_copy(Call call) {
+    CO_TRY(auto body, Body::parse(call.body));
     CO_TRY(const bool dry_run, body.boolean("dry_run"));
     CO_TRY(const auto tables, body.texts("tables"));
     CO_TRY(body.finish());
-    AWAIT_VALUE(const auto taken, coordinator_.take_tables(tables, dry_run, request.by));
+    AWAIT_VALUE(const auto taken, coordinator_.take_tables(tables, dry_run, call.by));
     using DryRun = schema::SchemaCopy::DryRun;
     auto copied = co_await options_.schema_copy->copy(dry_run ? DryRun::yes : DryRun::no, taken);
     if (!dry_run) {
         if (!copied && !taken.empty())
             copied = fail(copied.error().in("the tables are served now, but run `penumbra schema copy` later"));
-        auto entry = audit_of(copied, request.by);
+        auto entry = audit_of(copied, call.by);
         const auto noted = co_await coordinator_.note_in_audit(std::move(entry));
         // The schema has changed all the same, and the answer says how.
         if (!noted) log_.error("cannot write the schema copy to the audit log", {kv("error", noted.error())});

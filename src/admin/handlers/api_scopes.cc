@@ -3,7 +3,6 @@
 
 #include "admin/documents/json.h"
 #include "admin/handlers/api.h"
-#include "admin/handlers/tenants.h"
 
 namespace penumbra::admin {
 
@@ -50,6 +49,17 @@ Result<Said> parse_scope(Body& body) {
     return said;
 }
 
+/// Null if the source was not searched.
+json::value unmatched_json(const control::UnmatchedTenants& unmatched) {
+    if (!unmatched) return nullptr;
+    json::array all;
+    for (const auto& one : *unmatched) {
+        all.push_back(
+            json::object{{"tenant", one.name}, {"nearest", text_or_null(one.nearest)}, {"certain", one.is_certain}});
+    }
+    return all;
+}
+
 json::object to_json(const control::HealthMonitor& health, const control::Draft& draft, bool dry_run,
                      const control::UnmatchedTenants& unmatched, std::int64_t now) {
     auto out = admin::to_json(draft.migration, journal::Owed(), now);
@@ -76,8 +86,8 @@ std::string older_proxy_in(const control::FleetStatus& fleet) {
 
 }  // namespace
 
-Task<Result<http::Response>> Api::create(std::string body, std::string by) {
-    CO_TRY(auto members, Body::parse(body));
+Task<Result<http::Response>> Api::create(Call call) {
+    CO_TRY(auto members, Body::parse(call.body));
     CO_TRY(auto name, members.text("name"));
     if (!name) co_return fail(Errc::invalid_argument, "\"name\" is missing");
     CO_TRY(auto said, parse_scope(members));
@@ -87,7 +97,7 @@ Task<Result<http::Response>> Api::create(std::string body, std::string by) {
     CO_TRY(members.finish());
     if (fleet_) order.older_proxy = older_proxy_in(fleet_());
     order.name = std::move(*name);
-    order.by = std::move(by);
+    order.by = call.by;
     order.purpose = said.purpose.value_or(control::Purpose::move);
     order.scope.tenants = std::move(said.scope.tenants).value_or(std::vector<std::string>());
     order.scope.allow = std::move(said.scope.allow).value_or(std::vector<routing::TablePattern>());
@@ -107,8 +117,8 @@ Task<Result<http::Response>> Api::create(std::string body, std::string by) {
     co_return http::json_response(out, 201);
 }
 
-Task<Result<http::Response>> Api::edit(std::string name, std::string body, std::string by) {
-    CO_TRY(auto members, Body::parse(body));
+Task<Result<http::Response>> Api::edit(Call call) {
+    CO_TRY(auto members, Body::parse(call.body));
     CO_TRY(auto said, parse_scope(members));
     CO_TRY(said.scope.add_tenants, members.texts("add_tenants"));
     CO_TRY(said.scope.remove_tenants, members.texts("remove_tenants"));
@@ -117,19 +127,25 @@ Task<Result<http::Response>> Api::edit(std::string name, std::string body, std::
         const auto& edit = said.scope;
         if (edit.tenants || edit.allow || edit.deny || !edit.add_tenants.empty() || !edit.remove_tenants.empty())
             co_return fail(Errc::invalid_argument, "change the purpose and the scope in separate commands");
-        AWAIT_VALUE(const auto migration,
-                    coordinator_.set_purpose(std::move(name), *said.purpose, said.dry_run, std::move(by)));
+        AWAIT_VALUE(const auto migration, coordinator_.set_purpose(call.name(), *said.purpose, said.dry_run, call.by));
         auto out = json_of(migration, Shard::here().clock().wall_micros());
         out["dry_run"] = said.dry_run;
         co_return http::json_response(out);
     }
     const std::string nobody;
-    AWAIT_VALUE(const auto planned, coordinator_.edit(name, said.scope, true, nobody));
+    AWAIT_VALUE(const auto planned, coordinator_.edit(call.name(), said.scope, true, nobody));
     AWAIT_VALUE(const auto unmatched, coordinator_.tenant_finder().unmatched(planned.migration.scope));
-    AWAIT_VALUE(const auto draft,
-                coordinator_.edit(std::move(name), std::move(said.scope), said.dry_run, std::move(by)));
+    AWAIT_VALUE(const auto draft, coordinator_.edit(call.name(), std::move(said.scope), said.dry_run, call.by));
     co_return http::json_response(
         to_json(coordinator_.health(), draft, said.dry_run, unmatched, Shard::here().clock().wall_micros()));
+}
+
+Task<Result<http::Response>> Api::unmatched_tenants(Call call) {
+    CO_TRY(const auto migration, coordinator_.find(call.name()));
+    AWAIT_VALUE(const auto unmatched, coordinator_.tenant_finder().unmatched(migration.scope));
+    json::object out;
+    out["unmatched_tenants"] = unmatched_json(unmatched);
+    co_return http::json_response(out);
 }
 
 }  // namespace penumbra::admin

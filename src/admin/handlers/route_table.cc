@@ -3,18 +3,15 @@
 #include <algorithm>
 
 #include "admin/handlers/api.h"
-#include "admin/handlers/failover.h"
-#include "admin/handlers/roles.h"
-#include "admin/handlers/rollouts.h"
-#include "admin/handlers/tenants.h"
-#include "admin/handlers/undo.h"
 
 namespace penumbra::admin {
 
 namespace {
 
-Task<Result<http::Response>> at_once(Result<http::Response> answer) {
-    co_return answer;
+/// A route's handler: a method of Api, and the arguments that it takes after the call.
+template <auto Method, auto... Arguments>
+Task<Result<http::Response>> answered_by(Api& api, Call call) {
+    return (api.*Method)(std::move(call), Arguments...);
 }
 
 bool leads(std::string_view route, const std::vector<std::string>& path) {
@@ -34,101 +31,71 @@ std::span<const Route> routes() {
     using control::ClusterLifecycle, control::Command, control::JobKind, control::SetAside;
     using RolloutOrder = control::Rollouts::Order;
     using UndoAction = control::RepairUndo::Action;
-    // Each of these serves two routes.
-    constexpr auto list_rejected = [](const Call& c) { return c.api.list_set_aside(c.request); };
-    constexpr auto retry = [](const Call& c) { return c.api.order_set_aside(c.request, &SetAside::retry, "retried"); };
-    constexpr auto resync = [](const Call& c) {
-        return c.api.order_set_aside(c.request, &SetAside::resync, "resynced");
-    };
-    constexpr auto drop = [](const Call& c) { return c.api.order_set_aside(c.request, &SetAside::drop, "dropped"); };
-    constexpr auto roles = [](const Call& c) {
-        return handle_roles(&c.api.coordinator_, c.api.options_.roles, c.request);
-    };
     static constexpr Route kRoutes[] = {
         {"GET", "/livez"},
         {"GET", "/readyz"},
         {"GET", "/metrics"},
         {"GET", "/v1/openapi.json"},
         {"GET", "/v1/fleet"},
-        {"GET", "/v1/status", [](const Call& c) { return c.api.status(); }},
-        {"GET", "/v1/events", [](const Call& c) { return c.api.events(c.role); }},
-        {"GET", "/v1/overview", [](const Call& c) { return c.api.overview(c.request.query, c.role); }},
-        {"GET", "/v1/history", [](const Call& c) { return at_once(c.api.history(c.request.query)); }},
-        {"GET", "/v1/settings", [](const Call& c) { return at_once(c.api.settings()); }},
-        {"GET", "/v1/audit", [](const Call& c) { return c.api.audit(std::nullopt, c.request.query); }},
-        {"GET", "/v1/journal", [](const Call& c) { return c.api.journal(); }},
-        {"GET", "/v1/finish", [](const Call& c) { return c.api.finish(); }},
-        {"GET", "/v1/check", [](const Call& c) { return c.api.check(); }},
-        {"GET", "/v1/migrations", [](const Call& c) { return at_once(c.api.list_migrations(c.request.query)); }},
-        {"POST", "/v1/migrations", [](const Call& c) { return c.api.create(c.request.body, c.request.by); }},
-        {"GET", "/v1/migrations/{migration}", [](const Call& c) { return at_once(c.api.show_migration(c.name())); }},
-        {"DELETE", "/v1/migrations/{migration}", [](const Call& c) { return c.api.remove(c.name(), c.request.by); }},
-        {"GET", "/v1/migrations/{migration}/audit",
-         [](const Call& c) { return c.api.audit(c.name(), c.request.query); }},
-        {"POST", "/v1/migrations/{migration}/edit",
-         [](const Call& c) { return c.api.edit(c.name(), c.request.body, c.request.by); }},
-        {"POST", "/v1/migrations/{migration}/copy",
-         [](const Call& c) { return c.api.start_job(c.name(), JobKind::copy, c.request.body, c.request.by); }},
-        {"POST", "/v1/migrations/{migration}/verify",
-         [](const Call& c) { return c.api.start_job(c.name(), JobKind::verify, c.request.body, c.request.by); }},
-        {"POST", "/v1/migrations/{migration}/cleanup",
-         [](const Call& c) { return c.api.cleanup(c.name(), c.request.body, c.request.by); }},
-        {"GET", "/v1/migrations/{migration}/unmatched-tenants",
-         [](const Call& c) { return handle_unmatched(&c.api.coordinator_, c.name()); }},
-        {"POST", "/v1/migrations/{migration}/switch",
-         [](const Call& c) { return c.api.change(c.name(), Command::switch_, c.request.body, c.request.by); }},
-        {"POST", "/v1/migrations/{migration}/reverse",
-         [](const Call& c) { return c.api.change(c.name(), Command::reverse, c.request.body, c.request.by); }},
-        {"POST", "/v1/migrations/{migration}/complete",
-         [](const Call& c) { return c.api.change(c.name(), Command::complete, c.request.body, c.request.by); }},
-        {"POST", "/v1/migrations/{migration}/cancel",
-         [](const Call& c) { return c.api.change(c.name(), Command::cancel, c.request.body, c.request.by); }},
-        {"GET", "/v1/migrations/{migration}/set-aside", list_rejected},
-        {"POST", "/v1/migrations/{migration}/set-aside/retry", retry},
-        {"POST", "/v1/migrations/{migration}/set-aside/resync", resync},
-        {"POST", "/v1/migrations/{migration}/set-aside/drop", drop},
-        {"GET", "/v1/set-aside", list_rejected},
-        {"POST", "/v1/set-aside/retry", retry},
-        {"POST", "/v1/set-aside/resync", resync},
-        {"POST", "/v1/set-aside/drop", drop},
-        {"GET", "/v1/migrations/{migration}/undo",
-         [](const Call& c) { return list_undo(c.api.options_.undo, c.request); }},
-        {"POST", "/v1/migrations/{migration}/undo/restore",
-         [](const Call& c) { return change_undo(c.api.options_.undo, UndoAction::restore, c.request); }},
-        {"POST", "/v1/migrations/{migration}/undo/drop",
-         [](const Call& c) { return change_undo(c.api.options_.undo, UndoAction::drop, c.request); }},
-        {"POST", "/v1/failover", [](const Call& c) { return handle_failover(&c.api.coordinator_, c.request); }},
-        {"GET", "/v1/at-risk", [](const Call& c) { return list_at_risk(&c.api.coordinator_, c.request); }},
-        {"POST", "/v1/at-risk/drop", [](const Call& c) { return drop_at_risk(&c.api.coordinator_, c.request); }},
-        {"POST", "/v1/clusters/{cluster}/adopt",
-         [](const Call& c) { return handle_cluster(&c.api.coordinator_, &ClusterLifecycle::adopt, c.request); }},
-        {"POST", "/v1/clusters/{cluster}/retire",
-         [](const Call& c) { return handle_cluster(&c.api.coordinator_, &ClusterLifecycle::retire, c.request); }},
-        {"GET", "/v1/tenants", [](const Call& c) { return at_once(c.api.tenants(c.request)); }},
-        {"GET", "/v1/tenants/{tenant}", [](const Call& c) { return at_once(c.api.tenants(c.request)); }},
-        {"GET", "/v1/source/tenants",
-         [](const Call& c) { return handle_discovery(&c.api.coordinator_, c.request.query); }},
-        {"GET", "/v1/jobs", [](const Call& c) { return c.api.list_jobs(c.request.query); }},
-        {"GET", "/v1/jobs/{job}", [](const Call& c) { return c.api.show_job(c.request); }},
-        {"POST", "/v1/jobs/{job}/stop", [](const Call& c) { return c.api.stop_job(c.request); }},
-        {"POST", "/v1/jobs/{job}/pause", [](const Call& c) { return c.api.pace_job(c.request, true); }},
-        {"POST", "/v1/jobs/{job}/resume", [](const Call& c) { return c.api.pace_job(c.request, false); }},
-        {"POST", "/v1/jobs/{job}/pace", [](const Call& c) { return c.api.pace_job(c.request, std::nullopt); }},
-        {"GET", "/v1/schema/changes", [](const Call& c) { return at_once(c.api.schema_changes()); }},
-        {"GET", "/v1/schema/diff", [](const Call& c) { return c.api.schema_diff(); }},
-        {"POST", "/v1/schema/copy", [](const Call& c) { return c.api.schema_copy(c.request); }},
-        {"GET", "/v1/roles/diff", roles},
-        {"POST", "/v1/roles/copy", roles},
-        {"GET", "/v1/rollouts", [](const Call& c) { return at_once(list_rollouts(*c.api.options_.rollouts)); }},
-        {"POST", "/v1/rollouts", [](const Call& c) { return create_rollout(c.api.options_.rollouts, c.request); }},
-        {"GET", "/v1/rollouts/{rollout}",
-         [](const Call& c) { return at_once(show_rollout(*c.api.options_.rollouts, c.request)); }},
-        {"POST", "/v1/rollouts/{rollout}/pause",
-         [](const Call& c) { return order_rollout(c.api.options_.rollouts, RolloutOrder::pause, c.request); }},
-        {"POST", "/v1/rollouts/{rollout}/resume",
-         [](const Call& c) { return order_rollout(c.api.options_.rollouts, RolloutOrder::resume, c.request); }},
-        {"POST", "/v1/rollouts/{rollout}/cancel",
-         [](const Call& c) { return order_rollout(c.api.options_.rollouts, RolloutOrder::cancel, c.request); }},
+        {"GET", "/v1/status", answered_by<&Api::status>},
+        {"GET", "/v1/events", answered_by<&Api::events>},
+        {"GET", "/v1/overview", answered_by<&Api::overview>},
+        {"GET", "/v1/history", answered_by<&Api::history>},
+        {"GET", "/v1/settings", answered_by<&Api::settings>},
+        {"GET", "/v1/audit", answered_by<&Api::audit>},
+        {"GET", "/v1/journal", answered_by<&Api::journal>},
+        {"GET", "/v1/finish", answered_by<&Api::finish>},
+        {"GET", "/v1/check", answered_by<&Api::check>},
+        {"GET", "/v1/migrations", answered_by<&Api::list_migrations>},
+        {"POST", "/v1/migrations", answered_by<&Api::create>},
+        {"GET", "/v1/migrations/{migration}", answered_by<&Api::show_migration>},
+        {"DELETE", "/v1/migrations/{migration}", answered_by<&Api::remove>},
+        {"GET", "/v1/migrations/{migration}/audit", answered_by<&Api::audit>},
+        {"POST", "/v1/migrations/{migration}/edit", answered_by<&Api::edit>},
+        {"POST", "/v1/migrations/{migration}/copy", answered_by<&Api::start_job, JobKind::copy>},
+        {"POST", "/v1/migrations/{migration}/verify", answered_by<&Api::start_job, JobKind::verify>},
+        {"POST", "/v1/migrations/{migration}/cleanup", answered_by<&Api::cleanup>},
+        {"GET", "/v1/migrations/{migration}/unmatched-tenants", answered_by<&Api::unmatched_tenants>},
+        {"POST", "/v1/migrations/{migration}/switch", answered_by<&Api::change, Command::switch_>},
+        {"POST", "/v1/migrations/{migration}/reverse", answered_by<&Api::change, Command::reverse>},
+        {"POST", "/v1/migrations/{migration}/complete", answered_by<&Api::change, Command::complete>},
+        {"POST", "/v1/migrations/{migration}/cancel", answered_by<&Api::change, Command::cancel>},
+        {"GET", "/v1/migrations/{migration}/set-aside", answered_by<&Api::list_set_aside>},
+        {"POST", "/v1/migrations/{migration}/set-aside/retry", answered_by<&Api::order_set_aside, &SetAside::retry>},
+        {"POST", "/v1/migrations/{migration}/set-aside/resync", answered_by<&Api::order_set_aside, &SetAside::resync>},
+        {"POST", "/v1/migrations/{migration}/set-aside/drop", answered_by<&Api::order_set_aside, &SetAside::drop>},
+        {"GET", "/v1/set-aside", answered_by<&Api::list_set_aside>},
+        {"POST", "/v1/set-aside/retry", answered_by<&Api::order_set_aside, &SetAside::retry>},
+        {"POST", "/v1/set-aside/resync", answered_by<&Api::order_set_aside, &SetAside::resync>},
+        {"POST", "/v1/set-aside/drop", answered_by<&Api::order_set_aside, &SetAside::drop>},
+        {"GET", "/v1/migrations/{migration}/undo", answered_by<&Api::list_undo>},
+        {"POST", "/v1/migrations/{migration}/undo/restore", answered_by<&Api::change_undo, UndoAction::restore>},
+        {"POST", "/v1/migrations/{migration}/undo/drop", answered_by<&Api::change_undo, UndoAction::drop>},
+        {"POST", "/v1/failover", answered_by<&Api::fail_over>},
+        {"GET", "/v1/at-risk", answered_by<&Api::list_at_risk>},
+        {"POST", "/v1/at-risk/drop", answered_by<&Api::drop_at_risk>},
+        {"POST", "/v1/clusters/{cluster}/adopt", answered_by<&Api::order_cluster, &ClusterLifecycle::adopt>},
+        {"POST", "/v1/clusters/{cluster}/retire", answered_by<&Api::order_cluster, &ClusterLifecycle::retire>},
+        {"GET", "/v1/tenants", answered_by<&Api::tenants>},
+        {"GET", "/v1/tenants/{tenant}", answered_by<&Api::tenants>},
+        {"GET", "/v1/source/tenants", answered_by<&Api::discover_tenants>},
+        {"GET", "/v1/jobs", answered_by<&Api::list_jobs>},
+        {"GET", "/v1/jobs/{job}", answered_by<&Api::show_job>},
+        {"POST", "/v1/jobs/{job}/stop", answered_by<&Api::stop_job>},
+        {"POST", "/v1/jobs/{job}/pause", answered_by<&Api::pace_job>},
+        {"POST", "/v1/jobs/{job}/resume", answered_by<&Api::pace_job>},
+        {"POST", "/v1/jobs/{job}/pace", answered_by<&Api::pace_job>},
+        {"GET", "/v1/schema/changes", answered_by<&Api::schema_changes>},
+        {"GET", "/v1/schema/diff", answered_by<&Api::schema_diff>},
+        {"POST", "/v1/schema/copy", answered_by<&Api::schema_copy>},
+        {"GET", "/v1/roles/diff", answered_by<&Api::copy_roles>},
+        {"POST", "/v1/roles/copy", answered_by<&Api::copy_roles>},
+        {"GET", "/v1/rollouts", answered_by<&Api::list_rollouts>},
+        {"POST", "/v1/rollouts", answered_by<&Api::create_rollout>},
+        {"GET", "/v1/rollouts/{rollout}", answered_by<&Api::show_rollout>},
+        {"POST", "/v1/rollouts/{rollout}/pause", answered_by<&Api::order_rollout, RolloutOrder::pause>},
+        {"POST", "/v1/rollouts/{rollout}/resume", answered_by<&Api::order_rollout, RolloutOrder::resume>},
+        {"POST", "/v1/rollouts/{rollout}/cancel", answered_by<&Api::order_rollout, RolloutOrder::cancel>},
     };
     return kRoutes;
 }

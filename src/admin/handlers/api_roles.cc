@@ -1,11 +1,10 @@
-#include "admin/handlers/roles.h"
-
 #include <algorithm>
 
 #include <boost/json.hpp>
 #include <fmt/format.h>
 
 #include "admin/documents/json.h"
+#include "admin/handlers/api.h"
 
 namespace penumbra::admin {
 
@@ -65,15 +64,14 @@ boost::json::object roles_json(const control::RoleCopy::Request& request, const 
 
 }  // namespace
 
-Task<Result<http::Response>> handle_roles(control::Coordinator* coordinator, const control::RoleCopy* roles,
-                                          http::Request request) {
-    CO_TRY(const auto asked, parse_role_request(request, *coordinator));
-    auto done = co_await roles->run(asked);
+Task<Result<http::Response>> Api::copy_roles(Call call) {
+    CO_TRY(const auto asked, parse_role_request(call, coordinator_));
+    auto done = co_await options_.roles->run(asked);
     if (!asked.dry_run) {
         control::AuditEntry entry;
         entry.at = Shard::here().clock().wall_micros();
         entry.command = "roles copy";
-        entry.by = request.by;
+        entry.by = call.by;
         entry.reason = fmt::format("to the {}", routing::to_string(asked.to));
         if (!done) {
             entry.error = done.error().what;
@@ -81,7 +79,7 @@ Task<Result<http::Response>> handle_roles(control::Coordinator* coordinator, con
             entry.error = "some statements were refused";
         }
         entry.outcome = entry.error.empty() ? "done" : "failed";
-        AWAIT_OK(coordinator->note_in_audit(std::move(entry)));
+        AWAIT_OK(coordinator_.note_in_audit(std::move(entry)));
     }
     CO_TRY(const auto report, std::move(done));
     co_return http::json_response(roles_json(asked, report));

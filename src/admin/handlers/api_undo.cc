@@ -1,11 +1,10 @@
-#include "admin/handlers/undo.h"
-
 #include <charconv>
 
 #include <boost/json.hpp>
 #include <fmt/format.h>
 
 #include "admin/documents/json.h"
+#include "admin/handlers/api.h"
 #include "base/plural.h"
 
 namespace penumbra::admin {
@@ -49,9 +48,9 @@ boost::json::object undo_json(const sync::UndoEntry& entry, std::int64_t now_sec
 
 }  // namespace
 
-Task<Result<http::Response>> list_undo(control::RepairUndo* undo, http::Request request) {
-    CO_TRY(const auto after, parse_undo_cursor(request.query));
-    AWAIT_VALUE(const auto entries, undo->list(request.path[2], after));
+Task<Result<http::Response>> Api::list_undo(Call call) {
+    CO_TRY(const auto after, parse_undo_cursor(call.query));
+    AWAIT_VALUE(const auto entries, options_.undo->list(call.name(), after));
     boost::json::object out;
     auto& values = out["entries"].emplace_array();
     for (const auto& entry : entries)
@@ -59,15 +58,14 @@ Task<Result<http::Response>> list_undo(control::RepairUndo* undo, http::Request 
     co_return http::json_response(out);
 }
 
-Task<Result<http::Response>> change_undo(control::RepairUndo* undo, control::RepairUndo::Action action,
-                                         http::Request request) {
-    const auto& migration = request.path[2];
-    CO_TRY(auto body, Body::parse(request.body));
+Task<Result<http::Response>> Api::change_undo(Call call, control::RepairUndo::Action action) {
+    const auto& migration = call.name();
+    CO_TRY(auto body, Body::parse(call.body));
     CO_TRY(const bool dry_run, body.boolean("dry_run"));
     CO_TRY(auto selection, parse_undo_selection(body));
     boost::json::object out;
     if (dry_run) {
-        AWAIT_VALUE(const auto total, undo->count(migration, std::move(selection)));
+        AWAIT_VALUE(const auto total, options_.undo->count(migration, std::move(selection)));
         out["done"] = total;
         out["kept"] = 0;
         out["has_more"] = false;
@@ -76,7 +74,7 @@ Task<Result<http::Response>> change_undo(control::RepairUndo* undo, control::Rep
         const auto summary = fmt::format("{} would be {}", plural(total, "saved value"), effect);
         co_return http::json_response(preview_json(std::move(out), true, summary));
     }
-    AWAIT_VALUE(const auto outcome, undo->apply(action, migration, std::move(selection), request.by));
+    AWAIT_VALUE(const auto outcome, options_.undo->apply(action, migration, std::move(selection), call.by));
     out["done"] = outcome.done;
     out["kept"] = outcome.kept;
     // A client that repeats the same request must stop once it gets only kept entries.

@@ -1,5 +1,3 @@
-#include "admin/handlers/rollouts.h"
-
 #include <array>
 
 #include <boost/json.hpp>
@@ -7,6 +5,7 @@
 
 #include "admin/documents/json.h"
 #include "admin/documents/problem.h"
+#include "admin/handlers/api.h"
 #include "control/store/rows.h"
 #include "http/problem.h"
 
@@ -153,9 +152,9 @@ Result<std::uint64_t> rollout_id(const http::Request& request) {
 
 }  // namespace
 
-boost::json::array rollouts_json(const control::Rollouts& rollouts, std::size_t ended) {
+boost::json::array Api::rollouts_json(std::size_t ended) const {
     boost::json::array all;
-    for (const auto& rollout : rollouts.list()) {
+    for (const auto& rollout : options_.rollouts->list()) {
         if (!rollout->is_active() && ended == 0) continue;
         if (!rollout->is_active()) --ended;
         all.push_back(rollout_json(*rollout));
@@ -163,40 +162,38 @@ boost::json::array rollouts_json(const control::Rollouts& rollouts, std::size_t 
     return all;
 }
 
-http::Response list_rollouts(const control::Rollouts& rollouts) {
-    return http::json_response(
-        boost::json::object{{"rollouts", rollouts_json(rollouts, control::Rollouts::kKeptEnded)}});
+Task<Result<http::Response>> Api::list_rollouts(Call) const {
+    co_return http::json_response(boost::json::object{{"rollouts", rollouts_json(control::Rollouts::kKeptEnded)}});
 }
 
-Result<http::Response> show_rollout(const control::Rollouts& rollouts, const http::Request& request) {
-    TRY(const auto id, rollout_id(request));
-    TRY(const auto rollout, rollouts.find(id));
+Task<Result<http::Response>> Api::show_rollout(Call call) const {
+    CO_TRY(const auto id, rollout_id(call));
+    CO_TRY(const auto rollout, options_.rollouts->find(id));
     std::optional<std::uint64_t> after;
-    for (const auto& [name, value] : request.query) {
+    for (const auto& [name, value] : call.query) {
         after = control::parse_number(value);
         if (name != "after" || !after)
-            return fail(Errc::invalid_argument, "the only parameter is `after`, the number of an event");
+            co_return fail(Errc::invalid_argument, "the only parameter is `after`, the number of an event");
     }
     auto out = after ? with_events(*rollout, *after) : with_plan(*rollout);
     const auto active = rollout->check_active();
     out["order_refused"] = text_or_null(active ? std::string() : active.error().what);
-    return http::json_response(out);
+    co_return http::json_response(out);
 }
 
-Task<Result<http::Response>> create_rollout(control::Rollouts* rollouts, http::Request request) {
-    CO_TRY(auto asked, parse_rollout(request));
+Task<Result<http::Response>> Api::create_rollout(Call call) {
+    CO_TRY(auto asked, parse_rollout(call));
     const bool dry_run = asked.dry_run;
-    AWAIT_VALUE(const auto created, rollouts->create(std::move(asked)));
+    AWAIT_VALUE(const auto created, options_.rollouts->create(std::move(asked)));
     auto out = with_plan(*created.rollout);
     out["joined"] = created.is_joined;
     out["dry_run"] = dry_run;
     co_return http::json_response(out);
 }
 
-Task<Result<http::Response>> order_rollout(control::Rollouts* rollouts, control::Rollouts::Order order,
-                                           http::Request request) {
-    CO_TRY(const auto id, rollout_id(request));
-    AWAIT_VALUE(const auto rollout, rollouts->order(id, order, request.by));
+Task<Result<http::Response>> Api::order_rollout(Call call, control::Rollouts::Order order) {
+    CO_TRY(const auto id, rollout_id(call));
+    AWAIT_VALUE(const auto rollout, options_.rollouts->order(id, order, call.by));
     co_return http::json_response(rollout_json(*rollout));
 }
 

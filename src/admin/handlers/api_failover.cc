@@ -1,11 +1,10 @@
-#include "admin/handlers/failover.h"
-
 #include <charconv>
 #include <utility>
 
 #include <fmt/format.h>
 
 #include "admin/documents/json.h"
+#include "admin/handlers/api.h"
 #include "base/plural.h"
 #include "http/problem.h"
 #include "sync/pending/at_risk_log.h"
@@ -155,12 +154,12 @@ Task<Result<http::Response>> preview_at_risk_drop(control::Coordinator* coordina
         preview_json(std::move(out), true, plural(total, "at-risk write") + " would be dropped"));
 }
 
-Result<control::ClusterOrder> parse_cluster_order(const http::Request& request, ClusterAction action) {
+Result<control::ClusterOrder> parse_cluster_order(const http::Request& request, bool takes_force) {
     control::ClusterOrder order{.by = request.by};
     TRY(order.cluster, parse_side(request.path[2], Errc::not_found));
     TRY(auto body, Body::parse(request.body));
     TRY(order.dry_run, body.boolean("dry_run"));
-    if (action == &control::ClusterLifecycle::adopt) {
+    if (takes_force) {
         TRY(order.force, body.boolean("force"));
     }
     TRY(order.reason, parse_reason(body));
@@ -170,47 +169,46 @@ Result<control::ClusterOrder> parse_cluster_order(const http::Request& request, 
 
 }  // namespace
 
-Task<Result<http::Response>> handle_failover(control::Coordinator* coordinator, http::Request request) {
-    CO_TRY(const auto order, parse_failover(request));
-    AWAIT_VALUE(const auto report, coordinator->failover().run(order));
-    auto verdicts = failover_json(*coordinator, order, report);
+Task<Result<http::Response>> Api::fail_over(Call call) {
+    CO_TRY(const auto order, parse_failover(call));
+    AWAIT_VALUE(const auto report, coordinator_.failover().run(order));
+    auto verdicts = failover_json(coordinator_, order, report);
     if (report.error) co_return http::error_response(*report.error, {}, 0, std::move(verdicts));
     co_return http::json_response(verdicts);
 }
 
-Task<Result<http::Response>> list_at_risk(control::Coordinator* coordinator, http::Request request) {
-    CO_TRY(const auto selection, parse_at_risk(*coordinator, request));
-    AWAIT_VALUE(const auto writes, read_at_risk(coordinator, selection));
+Task<Result<http::Response>> Api::list_at_risk(Call call) {
+    CO_TRY(const auto selection, parse_at_risk(coordinator_, call));
+    AWAIT_VALUE(const auto writes, read_at_risk(&coordinator_, selection));
     json::object out;
-    out["at_risk"] = at_risk_json(*coordinator, writes);
+    out["at_risk"] = at_risk_json(coordinator_, writes);
     co_return http::json_response(out);
 }
 
-Task<Result<http::Response>> drop_at_risk(control::Coordinator* coordinator, http::Request request) {
-    CO_TRY(const auto selection, parse_at_risk(*coordinator, request));
+Task<Result<http::Response>> Api::drop_at_risk(Call call) {
+    CO_TRY(const auto selection, parse_at_risk(coordinator_, call));
     if (selection.dry_run) {
-        auto preview = co_await preview_at_risk_drop(coordinator, selection);
+        auto preview = co_await preview_at_risk_drop(&coordinator_, selection);
         co_return preview;
     }
     control::AuditEntry entry;
     entry.at = Shard::here().clock().wall_micros();
     entry.migration = selection.migration;
     entry.command = "at-risk drop";
-    entry.by = request.by;
+    entry.by = call.by;
     entry.outcome = "done";
-    AWAIT_OK(coordinator->note_in_audit(std::move(entry)));
+    AWAIT_OK(coordinator_.note_in_audit(std::move(entry)));
     json::object out;
-    out["done"] = coordinator->surroundings().evidence.at_risk->drop(selection.scope);
+    out["done"] = coordinator_.surroundings().evidence.at_risk->drop(selection.scope);
     co_return http::json_response(out);
 }
 
-Task<Result<http::Response>> handle_cluster(control::Coordinator* coordinator, ClusterAction action,
-                                            http::Request request) {
-    CO_TRY(const auto order, parse_cluster_order(request, action));
-    auto running = (coordinator->lifecycle().*action)(order);
+Task<Result<http::Response>> Api::order_cluster(Call call, ClusterAction action) {
+    CO_TRY(const auto order, parse_cluster_order(call, action == &control::ClusterLifecycle::adopt));
+    auto running = (coordinator_.lifecycle().*action)(order);
     AWAIT_VALUE(const auto report, std::move(running));
     json::object out;
-    out["cluster"] = request.path[2];
+    out["cluster"] = call.name();
     out["dry_run"] = order.dry_run;
     out["migrations"] = json::array(report.migrations.begin(), report.migrations.end());
     out["notes"] = json::array(report.notes.begin(), report.notes.end());

@@ -1,10 +1,9 @@
-#include "admin/handlers/tenants.h"
-
 #include <cmath>
 
 #include <boost/json.hpp>
 
 #include "admin/documents/json.h"
+#include "admin/handlers/api.h"
 
 namespace penumbra::admin {
 
@@ -32,26 +31,16 @@ boost::json::object discovered_json(const control::DiscoveredTenant& tenant) {
 
 }  // namespace
 
-boost::json::value unmatched_json(const control::UnmatchedTenants& unmatched) {
-    if (!unmatched) return nullptr;
-    boost::json::array all;
-    for (const auto& one : *unmatched) {
-        all.push_back(boost::json::object{
-            {"tenant", one.name}, {"nearest", text_or_null(one.nearest)}, {"certain", one.is_certain}});
-    }
-    return all;
-}
-
-Task<Result<http::Response>> handle_discovery(control::Coordinator* coordinator, http::Query query) {
+Task<Result<http::Response>> Api::discover_tenants(Call call) {
     control::DiscoveryOrder order;
     order.restarts = true;
-    for (const auto& [name, value] : query) {
+    for (const auto& [name, value] : call.query) {
         if ((name != "resume" && name != "all_keys") || (value != "true" && value != "false"))
             co_return fail(Errc::invalid_argument, "the parameters are `resume` and `all_keys`, each true or false");
         if (name == "resume") order.restarts = value == "false";
         if (name == "all_keys") order.lists_all_keys = value == "true";
     }
-    AWAIT_VALUE(const auto report, coordinator->discovery().discover(order));
+    AWAIT_VALUE(const auto report, coordinator_.discovery().discover(order));
     boost::json::object out;
     out["done"] = report.tables_done == report.tables;
     out["tables"] = report.tables;
@@ -59,14 +48,6 @@ Task<Result<http::Response>> handle_discovery(control::Coordinator* coordinator,
     out["notes"] = boost::json::array(report.notes.begin(), report.notes.end());
     auto& tenants = out["tenants"].emplace_array();
     for (const auto& tenant : report.tenants) tenants.push_back(discovered_json(tenant));
-    co_return http::json_response(out);
-}
-
-Task<Result<http::Response>> handle_unmatched(control::Coordinator* coordinator, std::string name) {
-    CO_TRY(const auto migration, coordinator->find(name));
-    AWAIT_VALUE(const auto unmatched, coordinator->tenant_finder().unmatched(migration.scope));
-    boost::json::object out;
-    out["unmatched_tenants"] = unmatched_json(unmatched);
     co_return http::json_response(out);
 }
 
