@@ -85,10 +85,6 @@ json::object differences_by_kind(const sync::Report& report) {
 
 }  // namespace
 
-json::string_view as_json(std::string_view text) {
-    return {text.data(), text.size()};
-}
-
 json::value text_or_null(std::string_view text) {
     return text.empty() ? json::value() : json::value(text);
 }
@@ -392,74 +388,47 @@ Result<Body> Body::parse(std::string_view text) {
     return Body(std::move(value.get_object()));
 }
 
-const json::value* Body::take(std::string_view name) {
+template <class T>
+Result<std::optional<T>> Body::take(std::string_view name, std::string_view expected) {
     known_.emplace_back(name);
     const auto* value = members_.if_contains(name);
-    return value && !value->is_null() ? value : nullptr;
+    if (!value || value->is_null()) return std::optional<T>();
+    auto converted = json::try_value_to<T>(*value);
+    if (!converted) return fail(Errc::invalid_argument, fmt::format("\"{}\" must be {}", name, expected));
+    return std::optional<T>(std::move(*converted));
 }
 
 Result<std::optional<std::string>> Body::text(std::string_view name) {
-    const auto* value = take(name);
-    if (!value) return std::optional<std::string>();
-    if (!value->is_string()) return fail(Errc::invalid_argument, fmt::format("\"{}\" must be a string", name));
-    return std::optional<std::string>(std::string(value->get_string()));
+    return take<std::string>(name, "a string");
+}
+
+Result<std::string> Body::text_or_empty(std::string_view name) {
+    TRY(const auto value, text(name));
+    return value.value_or("");
 }
 
 Result<bool> Body::boolean(std::string_view name) {
-    const auto* value = take(name);
-    if (!value) return false;
-    if (!value->is_bool()) return fail(Errc::invalid_argument, fmt::format("\"{}\" must be true or false", name));
-    return value->get_bool();
+    TRY(const auto value, take<bool>(name, "true or false"));
+    return value.value_or(false);
 }
 
 Result<std::vector<std::string>> Body::texts(std::string_view name) {
-    std::vector<std::string> out;
-    const auto* value = take(name);
-    if (!value) return out;
-    const auto bad = [&] {
-        return fail(Errc::invalid_argument, fmt::format("\"{}\" must be a list of strings", name));
-    };
-    if (!value->is_array()) return bad();
-    for (const auto& element : value->get_array()) {
-        if (!element.is_string()) return bad();
-        out.emplace_back(element.get_string());
-    }
-    return out;
+    TRY(const auto value, take<std::vector<std::string>>(name, "a list of strings"));
+    return value.value_or(std::vector<std::string>());
 }
 
 Result<std::vector<std::uint64_t>> Body::numbers(std::string_view name) {
-    std::vector<std::uint64_t> out;
-    const auto* value = take(name);
-    if (!value) return out;
-    const auto bad = [&] {
-        return fail(Errc::invalid_argument, fmt::format("\"{}\" must be a list of numbers", name));
-    };
-    if (!value->is_array()) return bad();
-    for (const auto& element : value->get_array()) {
-        boost::system::error_code error;
-        const auto number = element.is_number() ? element.to_number<std::uint64_t>(error) : 0;
-        if (!element.is_number() || error) return bad();
-        out.push_back(number);
-    }
-    return out;
+    TRY(const auto value, take<std::vector<std::uint64_t>>(name, "a list of numbers"));
+    return value.value_or(std::vector<std::uint64_t>());
 }
 
 Result<std::optional<std::uint64_t>> Body::number(std::string_view name) {
-    const auto* value = take(name);
-    if (!value) return std::optional<std::uint64_t>();
-    boost::system::error_code error;
-    const auto number = value->is_number() ? value->to_number<std::uint64_t>(error) : 0;
-    if (!value->is_number() || error) {
-        return fail(Errc::invalid_argument, fmt::format("\"{}\" must be a non-negative integer", name));
-    }
-    return std::optional(number);
+    return take<std::uint64_t>(name, "a non-negative integer");
 }
 
 Result<Body> Body::object(std::string_view name) {
-    const auto* value = take(name);
-    if (!value) return Body(json::object());
-    if (!value->is_object()) return fail(Errc::invalid_argument, fmt::format("\"{}\" must be an object", name));
-    return Body(value->get_object());
+    TRY(const auto value, take<json::object>(name, "an object"));
+    return Body(value.value_or(json::object()));
 }
 
 Status Body::finish() const {

@@ -40,7 +40,6 @@ boost::json::value failure_of(const control::Migration& migration);
 /// Seconds since then; 0 for 0, which is "never".
 double seconds_since(std::int64_t wall_micros, std::int64_t now);
 
-boost::json::string_view as_json(std::string_view text);
 /// Null for an empty text.
 boost::json::value text_or_null(std::string_view text);
 
@@ -53,6 +52,7 @@ class Body {
 
     bool has(std::string_view name) const { return members_.contains({name.data(), name.size()}); }
     Result<std::optional<std::string>> text(std::string_view name);
+    Result<std::string> text_or_empty(std::string_view name);
     Result<bool> boolean(std::string_view name);
     Result<std::vector<std::string>> texts(std::string_view name);
     Result<std::vector<std::uint64_t>> numbers(std::string_view name);
@@ -62,7 +62,10 @@ class Body {
 
   private:
     explicit Body(boost::json::object members) : members_(std::move(members)) {}
-    const boost::json::value* take(std::string_view name);
+    /// Empty if the member is missing or null. `expected` names T in the error.
+    template <class T>
+    Result<std::optional<T>> take(std::string_view name, std::string_view expected);
+
     boost::json::object members_;
     std::vector<std::string> known_;
 };

@@ -42,8 +42,7 @@ Result<control::ChangeOrder> parse_change(std::string name, Command command, std
     }
     TRY(order.dry_run, body.boolean("dry_run"));
     TRY(order.force, body.boolean("force"));
-    TRY(auto reason, body.text("reason"));
-    order.reason = reason.value_or("");
+    TRY(order.reason, body.text_or_empty("reason"));
     if (order.reason.size() > 1000) return fail(Errc::invalid_argument, "\"reason\" is longer than 1000 bytes");
     TRY(body.finish());
     return order;
@@ -145,9 +144,9 @@ Task<Result<http::Response>> Api::tenants(Call call) const {
     const auto now = Shard::here().clock().wall_micros();
     const auto describe = [this, now](const std::string& tenant, const control::Migration& migration) {
         const auto owed = coordinator_.owed(migration);
-        return json::object{{"tenant", as_json(tenant)},
-                            {"migration", as_json(migration.name)},
-                            {"phase", as_json(routing::to_string(migration.phase))},
+        return json::object{{"tenant", tenant},
+                            {"migration", migration.name},
+                            {"phase", routing::to_string(migration.phase)},
                             {"owed", owed.entries},
                             {"set_aside", owed.set_aside},
                             {"oldest_owed_seconds", seconds_since(owed.oldest_appended_at, now)}};
@@ -199,7 +198,7 @@ Task<Result<http::Response>> Api::events(Call call) {
     out["migrations"] = migrations_json(Shard::here().clock().wall_micros());
     AWAIT_VALUE(out["jobs"], jobs_json());
     out["rollouts"] = rollouts_json(kEndedRolloutsShown);
-    out["role"] = as_json(to_string(call.role));
+    out["role"] = to_string(call.role);
     auto response = http::json_response(out);
     response.body.pop_back();  // its line end: an event is one line
     response.again_after = kEventPause;
@@ -211,7 +210,7 @@ Task<Result<http::Response>> Api::status(Call) {
     const auto clients = co_await coordinator_.other_clients(Seconds(2), Millis(300));
     auto out = co_await status_json();
     for (const auto side : routing::kSides) {
-        out["clusters"].at(as_json(routing::to_string(side))).as_object()["other_clients"] =
+        out["clusters"].at(routing::to_string(side)).as_object()["other_clients"] =
             to_json(clients[static_cast<std::size_t>(side)], coordinator_.options().expected_clients);
     }
     co_return http::json_response(out);
@@ -228,14 +227,14 @@ Task<json::object> Api::status_without_migrations() {
     out["uptime_seconds"] = std::chrono::duration<double>(clock.now() - options_.started).count();
     out["listen"] = to_string(options_.listen);
     out["tenant_column"] = coordinator_.options().tenant_column.name();
-    out["default_phase"] = as_json(routing::to_string(coordinator_.options().default_phase));
+    out["default_phase"] = routing::to_string(coordinator_.options().default_phase);
     out["epoch"] = coordinator_.epoch().value();
     out["rest_served"] = surroundings.cluster(routing::primary_of(coordinator_.options().default_phase)).is_up();
     const auto* catch_all = coordinator_.catch_all();
     out["rest_migration"] = catch_all ? json::value(catch_all->name) : json::value();
     const auto cluster = [this](const control::ClusterView& view, routing::Side side) {
         auto one = to_json(view.status());
-        one["state"] = as_json(control::to_string(coordinator_.health().state_of(side)));
+        one["state"] = control::to_string(coordinator_.health().state_of(side));
         one["latency"] = latency_json(options_.answers ? options_.answers(side) : metrics::HistogramSnapshot());
         return one;
     };
@@ -277,7 +276,7 @@ Task<json::object> Api::status_json() {
         const auto& migration = *rated.migration;
         json::object one;
         one["name"] = migration.name;
-        one["phase"] = as_json(routing::to_string(migration.phase));
+        one["phase"] = routing::to_string(migration.phase);
         const auto its = coordinator_.owed(migration);
         one["owed"] = its.entries;
         one["set_aside"] = its.set_aside;

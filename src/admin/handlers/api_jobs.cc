@@ -115,11 +115,9 @@ Task<Result<http::Response>> Api::cleanup(Call call) {
     CO_TRY(const bool dry_run, members.boolean("dry_run"));
     CO_TRY(const bool deletes_counters, members.boolean("delete_counters"));
     if (deletes_counters) order.counters = control::Counters::everywhere;
-    CO_TRY(const auto confirm, members.text("confirm"));
-    order.confirm = confirm.value_or("");
+    CO_TRY(order.confirm, members.text_or_empty("confirm"));
     CO_TRY(order.force, members.boolean("force"));
-    CO_TRY(const auto reason, members.text("reason"));
-    order.reason = reason.value_or("");
+    CO_TRY(order.reason, members.text_or_empty("reason"));
     CO_TRY(order.pace, pace_of(members));
     CO_TRY(members.finish());
     if (dry_run) {

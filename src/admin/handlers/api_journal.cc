@@ -50,47 +50,42 @@ json::object to_json(const control::SetAsideView& view) {
     const auto& entry = view.entry;
     json::object out;
     out["entry"] = entry.entry.id.value();
-    if (view.migration.empty()) {
-        out["migration"] = nullptr;
-    } else {
-        out["migration"] = as_json(view.migration);
-    }
-    out["cluster"] = as_json(routing::to_string(entry.entry.stream == 1 ? Side::target : Side::source));
+    out["migration"] = text_or_null(view.migration);
+    out["cluster"] = routing::to_string(entry.entry.stream == 1 ? Side::target : Side::source);
     out["written_at"] = control::to_iso(entry.entry.appended_at);
     out["set_aside_at"] = control::to_iso(entry.set_aside_at);
-    out["reason"] = as_json(entry.reason);
+    out["reason"] = entry.reason;
     if (!view.picture) {
         out["kind"] = "unreadable";
-        out["error"] = as_json(view.unreadable);
+        out["error"] = view.unreadable;
         return out;
     }
     const auto& picture = *view.picture;
     out["kind"] = picture.resync ? "resync" : "statement";
-    out["where"] = as_json(picture.where());
+    out["where"] = picture.where();
     json::array places;
     for (const auto& place : picture.places)
-        places.push_back(json::object{{"table", fmt::format("{}.{}", place.order.keyspace, place.order.table)},
-                                      {"key", as_json(place.key)}});
+        places.push_back(
+            json::object{{"table", fmt::format("{}.{}", place.order.keyspace, place.order.table)}, {"key", place.key}});
     out["places"] = std::move(places);
     if (picture.timestamp) out["timestamp"] = *picture.timestamp;
     json::array statements;
     for (const auto& statement : picture.statements) {
         json::array values;
         for (const auto& value : statement.values)
-            values.push_back(json::object{{"name", as_json(value.name)}, {"value", as_json(value.text)}});
-        json::object one{{"text", as_json(statement.text)}, {"values", std::move(values)}};
-        if (!statement.cql.empty()) one["cql"] = as_json(statement.cql);
+            values.push_back(json::object{{"name", value.name}, {"value", value.text}});
+        json::object one{{"text", statement.text}, {"values", std::move(values)}};
+        if (!statement.cql.empty()) one["cql"] = statement.cql;
         statements.push_back(std::move(one));
     }
     out["statements"] = std::move(statements);
-    out["cql"] = as_json(picture.script());
+    out["cql"] = picture.script();
     return out;
 }
 
 json::object to_json(const control::SetAsideReport& report) {
     json::array failed;
-    for (const auto& [entry, why] : report.failed)
-        failed.push_back(json::object{{"entry", entry}, {"error", as_json(why)}});
+    for (const auto& [entry, why] : report.failed) failed.push_back(json::object{{"entry", entry}, {"error", why}});
     return {{"done", json::array(report.done.begin(), report.done.end())},
             {"failed", std::move(failed)},
             {"left", report.left}};
@@ -107,8 +102,7 @@ Result<ParsedOrder> parse_order(const std::optional<std::string>& migration, std
     ParsedOrder parsed;
     parsed.order.migration = migration;
     TRY(parsed.order.entries, body.numbers("entries"));
-    TRY(const auto reason, body.text("reason"));
-    parsed.order.reason = reason.value_or("");
+    TRY(parsed.order.reason, body.text_or_empty("reason"));
     TRY(parsed.confirm, body.text("confirm"));
     TRY(parsed.all, body.boolean("all"));
     TRY(parsed.order.dry_run, body.boolean("dry_run"));
@@ -146,14 +140,14 @@ Task<Result<http::Response>> Api::journal(Call) {
             const auto owed = surroundings.owed.of(side, migration.id);
             add(sum, owed);
             if (owed.entries == 0) continue;
-            json::object one{{"migration", as_json(migration.name)},
-                             {"phase", as_json(routing::to_string(migration.phase))},
-                             {"cluster", as_json(routing::to_string(side))}};
+            json::object one{{"migration", migration.name},
+                             {"phase", routing::to_string(migration.phase)},
+                             {"cluster", routing::to_string(side)}};
             for (auto& member : owed_json(owed, now)) one.insert(member);
             migrations.push_back(std::move(one));
         }
         auto cluster = owed_json(sum, now);
-        cluster["cluster"] = as_json(routing::to_string(side));
+        cluster["cluster"] = routing::to_string(side);
         if (options_.replay)
             cluster["replay"] = to_json(options_.replay(side), sum.entries - std::min(sum.entries, sum.set_aside));
         clusters.push_back(std::move(cluster));
