@@ -407,6 +407,12 @@ Result<std::string> Body::text_or_empty(std::string_view name) {
     return value.value_or("");
 }
 
+Result<std::string> Body::reason() {
+    TRY(auto value, text_or_empty("reason"));
+    if (value.size() > 1000) return fail(Errc::invalid_argument, "\"reason\" is longer than 1000 bytes");
+    return value;
+}
+
 Result<bool> Body::boolean(std::string_view name) {
     TRY(const auto value, take<bool>(name, "true or false"));
     return value.value_or(false);

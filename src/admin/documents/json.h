@@ -53,6 +53,8 @@ class Body {
     bool has(std::string_view name) const { return members_.contains({name.data(), name.size()}); }
     Result<std::optional<std::string>> text(std::string_view name);
     Result<std::string> text_or_empty(std::string_view name);
+    /// The member "reason", of a limited length.
+    Result<std::string> reason();
     Result<bool> boolean(std::string_view name);
     Result<std::vector<std::string>> texts(std::string_view name);
     Result<std::vector<std::uint64_t>> numbers(std::string_view name);

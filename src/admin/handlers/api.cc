@@ -42,8 +42,7 @@ Result<control::ChangeOrder> parse_change(std::string name, Command command, std
     }
     TRY(order.dry_run, body.boolean("dry_run"));
     TRY(order.force, body.boolean("force"));
-    TRY(order.reason, body.text_or_empty("reason"));
-    if (order.reason.size() > 1000) return fail(Errc::invalid_argument, "\"reason\" is longer than 1000 bytes");
+    TRY(order.reason, body.reason());
     TRY(body.finish());
     return order;
 }

@@ -1,4 +1,3 @@
-#include <charconv>
 #include <utility>
 
 #include <fmt/format.h>
@@ -6,6 +5,7 @@
 #include "admin/documents/json.h"
 #include "admin/handlers/api.h"
 #include "base/plural.h"
+#include "control/store/rows.h"
 #include "http/problem.h"
 #include "sync/pending/at_risk_log.h"
 
@@ -22,12 +22,6 @@ Result<routing::Side> parse_side(std::string_view name, Errc otherwise) {
     return fail(otherwise, "the cluster must be \"source\" or \"target\"");
 }
 
-Result<std::string> parse_reason(Body& body) {
-    TRY(const auto reason, body.text("reason"));
-    if (reason && reason->size() > 1000) return fail(Errc::invalid_argument, "\"reason\" is longer than 1000 bytes");
-    return reason.value_or("");
-}
-
 Result<control::FailoverOrder> parse_failover(const http::Request& request) {
     TRY(auto body, Body::parse(request.body));
     control::FailoverOrder order{.by = request.by};
@@ -35,7 +29,7 @@ Result<control::FailoverOrder> parse_failover(const http::Request& request) {
     TRY(order.names, body.texts("migrations"));
     TRY(const bool all, body.boolean("all"));
     TRY(order.dry_run, body.boolean("dry_run"));
-    TRY(order.reason, parse_reason(body));
+    TRY(order.reason, body.reason());
     TRY(body.finish());
     TRY(order.to, parse_side(to.value_or(""), Errc::invalid_argument));
     if (all != order.names.empty()) return fail(Errc::invalid_argument, R"(give either "migrations" or "all": true)");
@@ -97,10 +91,10 @@ Result<AtRiskSelection> parse_at_risk(const control::Coordinator& coordinator, c
             name = text;
             continue;
         }
-        const auto parsed = std::from_chars(text.data(), text.data() + text.size(), selection.after);
-        if (key != "after" || parsed.ec != std::errc() || parsed.ptr != text.data() + text.size() ||
-            !std::in_range<std::int64_t>(selection.after))
+        const auto after = control::parse_number(text);
+        if (key != "after" || !after || !std::in_range<std::int64_t>(*after))
             return fail(Errc::invalid_argument, "valid parameters: `migration`, and `after` with an entry number");
+        selection.after = *after;
     }
     if (request.method == "POST") {
         TRY(auto body, Body::parse(request.body));
@@ -162,7 +156,7 @@ Result<control::ClusterOrder> parse_cluster_order(const http::Request& request, 
     if (takes_force) {
         TRY(order.force, body.boolean("force"));
     }
-    TRY(order.reason, parse_reason(body));
+    TRY(order.reason, body.reason());
     TRY(body.finish());
     return order;
 }
@@ -191,12 +185,7 @@ Task<Result<http::Response>> Api::drop_at_risk(Call call) {
         auto preview = co_await preview_at_risk_drop(&coordinator_, selection);
         co_return preview;
     }
-    control::AuditEntry entry;
-    entry.at = Shard::here().clock().wall_micros();
-    entry.migration = selection.migration;
-    entry.command = "at-risk drop";
-    entry.by = call.by;
-    entry.outcome = "done";
+    auto entry = control::done_entry("at-risk drop", call.by, selection.migration);
     AWAIT_OK(coordinator_.note_in_audit(std::move(entry)));
     json::object out;
     out["done"] = coordinator_.surroundings().evidence.at_risk->drop(selection.scope);

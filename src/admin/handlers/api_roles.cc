@@ -68,17 +68,14 @@ Task<Result<http::Response>> Api::copy_roles(Call call) {
     CO_TRY(const auto asked, parse_role_request(call, coordinator_));
     auto done = co_await options_.roles->run(asked);
     if (!asked.dry_run) {
-        control::AuditEntry entry;
-        entry.at = Shard::here().clock().wall_micros();
-        entry.command = "roles copy";
-        entry.by = call.by;
+        auto entry = control::done_entry("roles copy", call.by);
         entry.reason = fmt::format("to the {}", routing::to_string(asked.to));
         if (!done) {
             entry.error = done.error().what;
         } else if (!std::ranges::all_of(done.value().steps, [](const auto& step) { return step.error.empty(); })) {
             entry.error = "some statements were refused";
         }
-        entry.outcome = entry.error.empty() ? "done" : "failed";
+        if (!entry.error.empty()) entry.outcome = "failed";
         AWAIT_OK(coordinator_.note_in_audit(std::move(entry)));
     }
     CO_TRY(const auto report, std::move(done));

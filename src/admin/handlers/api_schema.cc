@@ -34,15 +34,12 @@ json::object as_object(schema::SchemaChangeRecord record, const cql::KeyspaceMap
 }
 
 control::AuditEntry audit_of(const Result<schema::SchemaCopy::Report>& copied, const std::string& by) {
-    control::AuditEntry entry;
-    entry.at = Shard::here().clock().wall_micros();
-    entry.command = "schema copy";
-    entry.by = by;
-    entry.outcome = copied ? "done" : "failed";
+    auto entry = control::done_entry("schema copy", by);
     if (copied) {
         entry.reason = fmt::format("{} statements, {} differences remain", copied.value().steps.size(),
                                    copied.value().left.size());
     } else {
+        entry.outcome = "failed";
         entry.error = copied.error().what;
     }
     return entry;
