@@ -56,10 +56,9 @@ RowChange adjustment_removal(const Adjustment& adjustment) {
 
 Result<Adjustments> adjustments_in(const Rows& rows) {
     Adjustments found;
-    for (auto at = rows.lower_bound(kAdjustmentNotes); at != rows.end() && at->first.starts_with(kAdjustmentNotes);
-         ++at) {
-        TRY(const auto text, read_note(rows, at->first));
-        TRY(const auto adjustment, decode_row<Adjustment>(at->first, text, decode_adjustment));
+    for (const auto& [key, value] : rows_with_prefix(rows, kAdjustmentNotes)) {
+        TRY(const auto text, read_note(rows, key));
+        TRY(const auto adjustment, decode_row<Adjustment>(key, text, decode_adjustment));
         found.emplace(adjustment.key(), adjustment);
     }
     return found;

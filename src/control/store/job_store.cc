@@ -18,13 +18,9 @@ Result<bool> JobStore::open(Batch& batch) {
     TRY(const auto last_id, read_number(notes, kLastJobId));
     TRY(const auto indexed, read_number(notes, kJobsIndexedNote));
     has_all_ = last_id == 0;
-    Rows stored;
+    const auto stored = rows_with_prefix(notes, kRunningJobNotes);
     std::set<JobId> ids;
-    for (auto at = notes.lower_bound(kRunningJobNotes); at != notes.end() && at->first.starts_with(kRunningJobNotes);
-         ++at) {
-        stored.insert(*at);
-        ids.emplace(parse_number(at->first.substr(kRunningJobNotes.size())).value_or(0));
-    }
+    for (const auto& [key, value] : stored) ids.emplace(parse_number(key.substr(kRunningJobNotes.size())).value_or(0));
     TRY(const bool all_run, load_indexed(ids));
     if (all_run && indexed == last_id) return false;
 

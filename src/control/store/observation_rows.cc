@@ -34,11 +34,7 @@ Rows observation_rows(const sync::Observations::Seen& seen) {
 }
 
 RowChanges observation_changes(const Rows& stored, const sync::Observations::Seen& seen) {
-    Rows before;
-    for (auto row = stored.lower_bound(kObservationsNote);
-         row != stored.end() && row->first.starts_with(kObservationsNote); ++row)
-        before.insert(*row);
-    auto changes = difference(before, observation_rows(seen));
+    auto changes = difference(rows_with_prefix(stored, kObservationsNote), observation_rows(seen));
     // The further notes are written before the first one, and removed after it.
     std::ranges::reverse(changes);
     return changes;

@@ -143,14 +143,13 @@ RowChange table_change(const TableName& name, const TableRecord& record) {
 }
 
 Result<TableRecords> tables_in(const Rows& rows) {
+    TRY(const auto notes, notes_below(rows, kTableNotes));
     TableRecords records;
-    for (auto row = rows.lower_bound(kTableNotes); row != rows.end() && row->first.starts_with(kTableNotes); ++row) {
-        TRY(const auto note, read_note(rows, row->first));
+    for (const auto& [name, note] : notes) {
         TRY(const auto texts, decode_texts(note));
-        const auto name = row->first.substr(kTableNotes.size());
         const auto dot = name.find('.');  // no keyspace has one in its name
         if (texts.size() < 3 || dot == std::string::npos)
-            return fail(Errc::corrupt, fmt::format("state store: {} cannot be read", row->first));
+            return fail(Errc::corrupt, fmt::format("state store: {}{} cannot be read", kTableNotes, name));
         auto& record = records[{name.substr(0, dot), name.substr(dot + 1)}];
         record = {{texts[0], texts[1]}, texts[2]};
         for (const auto& mark : std::span(texts).subspan(3)) {
@@ -163,9 +162,7 @@ Result<TableRecords> tables_in(const Rows& rows) {
 }
 
 RowChanges service_changes(const ServiceRecord& record, const Rows& stored) {
-    Rows before;
-    for (auto row = stored.lower_bound(kDdlNotes); row != stored.end() && row->first.starts_with(kDdlNotes); ++row)
-        before.insert(*row);
+    const auto before = rows_with_prefix(stored, kDdlNotes);
     // The note comes first: a change that is gone must not be missing in `inherited_ddl`.
     RowChanges changes{service_note(record)};
     std::ranges::move(difference(before, ddl_rows(record.pending_ddl)), std::back_inserter(changes));

@@ -192,8 +192,8 @@ Result<std::vector<Record>> decode_table(const Rows& rows, std::string_view tabl
                                          Result<Record> (*decode)(const json::object&, const Rows&)) {
     const auto with_notes = [&](const json::object& row) { return decode(row, notes); };
     std::vector<Record> records;
-    for (auto at = rows.lower_bound(table); at != rows.end() && at->first.starts_with(table); ++at) {
-        TRY(auto record, decode_row<Record>(at->first, at->second, with_notes));
+    for (const auto& [key, value] : rows_with_prefix(rows, table)) {
+        TRY(auto record, decode_row<Record>(key, value, with_notes));
         records.push_back(std::move(record));
     }
     std::ranges::sort(records, {}, &Record::id);

@@ -20,6 +20,12 @@ std::string row_key(std::string_view prefix, std::uint64_t id) {
     return std::string(prefix) + std::to_string(id);
 }
 
+Rows rows_with_prefix(const Rows& rows, std::string_view prefix) {
+    const auto first = rows.lower_bound(prefix);
+    return Rows(first,
+                std::find_if(first, rows.end(), [&](const auto& row) { return !row.first.starts_with(prefix); }));
+}
+
 RowChanges difference(const Rows& before, const Rows& after) {
     RowChanges changes;
     for (const auto& [key, value] : before) {
@@ -99,8 +105,8 @@ Result<std::string> read_note(const Rows& rows, std::string_view key) {
 
 Result<std::map<std::string, std::string>> notes_below(const Rows& rows, std::string_view prefix) {
     std::map<std::string, std::string> notes;
-    for (auto row = rows.lower_bound(prefix); row != rows.end() && row->first.starts_with(prefix); ++row) {
-        TRY(notes[row->first.substr(prefix.size())], read_note(rows, row->first));
+    for (const auto& [key, value] : rows_with_prefix(rows, prefix)) {
+        TRY(notes[key.substr(prefix.size())], read_note(rows, key));
     }
     return notes;
 }

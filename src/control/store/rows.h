@@ -50,6 +50,7 @@ struct RowChange {
 using RowChanges = std::vector<RowChange>;
 
 std::string row_key(std::string_view prefix, std::uint64_t id);
+Rows rows_with_prefix(const Rows& rows, std::string_view prefix);
 /// Returns the changes that turn `before` into `after`, removals first.
 RowChanges difference(const Rows& before, const Rows& after);
 void apply_changes(const RowChanges& changes, Rows& rows);

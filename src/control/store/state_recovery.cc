@@ -117,16 +117,11 @@ Result<RoutingState> recover(Backend& backend, std::string_view verb, const Rows
         wanted.merge(rows_of(job));
     }
     for (const auto* rows : {&history, &stored}) {
-        for (const auto& row : *rows) {
-            if (row.first.starts_with(kAuditRows) || row.first.starts_with(kAuditAuthorRows)) wanted.insert(row);
-        }
+        wanted.merge(rows_with_prefix(*rows, kAuditRows));
+        wanted.merge(rows_with_prefix(*rows, kAuditAuthorRows));
     }
     // The gates judge the users and statements that were seen. Without them they would open.
-    for (const auto* rows : {&stored, &history}) {
-        for (const auto& row : *rows) {
-            if (row.first.starts_with(kUsageNoteRows)) wanted.insert(row);
-        }
-    }
+    for (const auto* rows : {&stored, &history}) wanted.merge(rows_with_prefix(*rows, kUsageNoteRows));
     set_note(wanted, kTakeoversNote, closed_assessments(history, state));
     AuditEntry entry;
     entry.id = ++state.last_audit_id;
