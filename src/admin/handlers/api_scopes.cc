@@ -3,21 +3,13 @@
 
 #include "admin/documents/json.h"
 #include "admin/handlers/api.h"
+#include "control/store/records.h"
 
 namespace penumbra::admin {
 
 namespace json = boost::json;
 
 namespace {
-
-Result<std::vector<routing::TablePattern>> parse_patterns(const std::vector<std::string>& texts) {
-    std::vector<routing::TablePattern> patterns;
-    for (const auto& text : texts) {
-        TRY(auto pattern, routing::TablePattern::parse(text));
-        patterns.push_back(std::move(pattern));
-    }
-    return patterns;
-}
 
 /// A scope as an edit of nothing: what is missing is not said.
 struct Said {
@@ -39,11 +31,11 @@ Result<Said> parse_scope(Body& body) {
     TRY(auto tables, body.object("tables"));
     if (tables.has("allow")) {
         TRY(const auto allow, tables.texts("allow"));
-        TRY(said.scope.allow, parse_patterns(allow));
+        TRY(said.scope.allow, control::parse_patterns(allow));
     }
     if (tables.has("deny")) {
         TRY(const auto deny, tables.texts("deny"));
-        TRY(said.scope.deny, parse_patterns(deny));
+        TRY(said.scope.deny, control::parse_patterns(deny));
     }
     TRY(tables.finish());
     return said;

@@ -15,13 +15,7 @@ namespace penumbra::control {
 namespace {
 
 std::string encode_cleaned(const routing::Scope& scope) {
-    std::vector<std::string> lists{encode_texts(scope.tenants)};
-    for (const auto* patterns : {&scope.allow, &scope.deny}) {
-        std::vector<std::string> texts;
-        for (const auto& pattern : *patterns) texts.push_back(pattern.text());
-        lists.push_back(encode_texts(texts));
-    }
-    return encode_texts(lists);
+    return encode_texts({encode_texts(scope.tenants), encode_patterns(scope.allow), encode_patterns(scope.deny)});
 }
 
 Result<routing::Scope> decode_cleaned(std::string_view text) {
@@ -29,13 +23,8 @@ Result<routing::Scope> decode_cleaned(std::string_view text) {
     if (lists.size() < 3) return fail(Errc::corrupt, "state store: a cleanup cannot be read");
     routing::Scope scope;
     TRY(scope.tenants, decode_texts(lists[0]));
-    for (const std::size_t at : {1U, 2U}) {
-        TRY(const auto texts, decode_texts(lists[at]));
-        for (const auto& one : texts) {
-            TRY(auto pattern, routing::TablePattern::parse(one));
-            (at == 1 ? scope.allow : scope.deny).push_back(std::move(pattern));
-        }
-    }
+    TRY(scope.allow, decode_patterns(lists[1]));
+    TRY(scope.deny, decode_patterns(lists[2]));
     return scope;
 }
 

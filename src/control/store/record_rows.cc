@@ -50,23 +50,6 @@ auto plain_counters(auto& state) {
                       std::pair{kLastJobId, &state.last_job_id}, std::pair{kLastAuditId, &state.last_audit_id}};
 }
 
-std::string encode_patterns(const std::vector<routing::TablePattern>& patterns) {
-    std::vector<std::string> texts;
-    texts.reserve(patterns.size());
-    for (const auto& pattern : patterns) texts.push_back(pattern.text());
-    return encode_texts(texts);
-}
-
-Result<std::vector<routing::TablePattern>> decode_patterns(std::string_view encoded) {
-    TRY(const auto texts, decode_texts(encoded));
-    std::vector<routing::TablePattern> patterns;
-    for (const auto& text : texts) {
-        TRY(auto pattern, routing::TablePattern::parse(text));
-        patterns.push_back(std::move(pattern));
-    }
-    return patterns;
-}
-
 std::string encode_ids(const std::set<routing::ScopeId>& ids) {
     std::string text;
     for (const auto id : ids) text += fmt::format("{}{}", text.empty() ? "" : " ", id.value());

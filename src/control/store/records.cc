@@ -65,6 +65,27 @@ Result<std::vector<std::string>> decode_texts(std::string_view text) {
     return texts;
 }
 
+Result<std::vector<routing::TablePattern>> parse_patterns(const std::vector<std::string>& texts) {
+    std::vector<routing::TablePattern> patterns;
+    for (const auto& text : texts) {
+        TRY(auto pattern, routing::TablePattern::parse(text));
+        patterns.push_back(std::move(pattern));
+    }
+    return patterns;
+}
+
+std::string encode_patterns(const std::vector<routing::TablePattern>& patterns) {
+    std::vector<std::string> texts;
+    texts.reserve(patterns.size());
+    for (const auto& pattern : patterns) texts.push_back(pattern.text());
+    return encode_texts(texts);
+}
+
+Result<std::vector<routing::TablePattern>> decode_patterns(std::string_view text) {
+    TRY(const auto texts, decode_texts(text));
+    return parse_patterns(texts);
+}
+
 std::string encode_gates(const std::vector<GateResult>& gates) {
     json::array array;
     for (const auto& gate : gates) {
