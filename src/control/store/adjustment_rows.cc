@@ -1,35 +1,33 @@
 #include "control/store/adjustment_rows.h"
 
-#include <algorithm>
-#include <array>
 #include <stdexcept>
 #include <string_view>
 #include <utility>
 
 #include <boost/json.hpp>
 
+#include "base/enum_names.h"
 #include "control/store/row_json.h"
 
 namespace penumbra::control {
 
+ENUM_NAMES(Adjustment::Kind, tombstone_gc, cdc, vector_index, index, view);
+
 namespace {
 
 constexpr std::string_view kAdjustmentNotes = "notes/suspended:";
-/// By Adjustment::Kind.
-constexpr auto kAdjustmentKinds =
-    std::to_array<std::string_view>({"tombstone_gc", "cdc", "vector_index", "index", "view"});
 
 std::string adjustment_note(const Adjustment& adjustment) {
     return std::string(kAdjustmentNotes) + adjustment.key();
 }
 
 Adjustment decode_adjustment(const boost::json::object& in) {
-    const auto kind = std::ranges::find(kAdjustmentKinds, text_column(in, "kind")) - kAdjustmentKinds.begin();
-    if (kind == std::ssize(kAdjustmentKinds)) throw std::invalid_argument("its kind is unknown");
+    const auto kind = parse_enum<Adjustment::Kind>(text_column(in, "kind"));
+    if (!kind) throw std::invalid_argument("its kind is unknown");
     return {in.at("on_target").as_bool() ? routing::Side::target : routing::Side::source,
             text_column(in, "keyspace"),
             text_column(in, "table"),
-            static_cast<Adjustment::Kind>(kind),
+            *kind,
             text_column(in, "name"),
             text_column(in, "target"),
             text_column(in, "restore"),
@@ -42,7 +40,7 @@ RowChange adjustment_change(const Adjustment& adjustment) {
     const boost::json::object out{{"on_target", adjustment.side == routing::Side::target},
                                   {"keyspace", adjustment.keyspace},
                                   {"table", adjustment.table},
-                                  {"kind", kAdjustmentKinds[static_cast<std::size_t>(adjustment.kind)]},
+                                  {"kind", enum_name(adjustment.kind)},
                                   {"name", adjustment.name},
                                   {"target", adjustment.target},
                                   {"restore", adjustment.restore},

@@ -3,7 +3,7 @@
 #include <boost/json.hpp>
 #include <fmt/format.h>
 
-#include "etcd/json_fields.h"
+#include "control/store/row_json.h"
 
 namespace penumbra::control {
 
@@ -43,11 +43,8 @@ Result<ClusterRecords> decode_clusters(std::string_view text) {
         for (std::size_t side = 0; side < records.size(); ++side) {
             const auto& one = in.at(side);
             records[side] = {one.at("retired").as_bool(), one.at("rebuilt").as_bool()};
-            for (const auto& host : one.at("hosts").as_array())
-                records[side].adopted_hosts.emplace_back(host.as_string());
-            if (const auto* known = one.as_object().if_contains("known_hosts")) {
-                for (const auto& host : known->as_array()) records[side].known_hosts.emplace_back(host.as_string());
-            }
+            records[side].adopted_hosts = json::value_to<std::vector<std::string>>(one.at("hosts"));
+            read_if_stored(one, "known_hosts", records[side].known_hosts);
             if (!one.as_object().contains("name")) continue;
             records[side].name = one.at("name").as_string().c_str();
             records[side].datacenter = one.at("datacenter").as_string().c_str();

@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "control/store/records.h"
+#include "control/store/row_json.h"
 
 namespace penumbra::control {
 
@@ -67,20 +68,16 @@ ServiceRecord service_from(const json::value& in) {
         for (const auto& node : in.at("node_starts").at(side).as_object())
             record.node_starts[side].emplace(std::string(node.key()), node.value().as_int64());
     }
-    if (const auto* hosts = in.as_object().if_contains("hosts"))
-        record.hosts = json::value_to<decltype(record.hosts)>(*hosts);
-    if (const auto* synced = in.as_object().if_contains("synced_until"))
-        record.synced_until = json::value_to<decltype(record.synced_until)>(*synced);
-    if (const auto* replicas = in.as_object().if_contains("replicas"))
-        record.replicas = json::value_to<decltype(record.replicas)>(*replicas);
+    read_if_stored(in, "hosts", record.hosts);
+    read_if_stored(in, "synced_until", record.synced_until);
+    read_if_stored(in, "replicas", record.replicas);
+    read_if_stored(in, "inherited_ddl", record.inherited_ddl);
+    read_if_stored(in, "former_tenants", record.former_tenants);
     if (const auto* rings = in.as_object().if_contains("rings")) {
         for (std::size_t side = 0; side < record.rings.size(); ++side) {
             const auto& ring = rings->at(side);
             record.rings[side] = {json::value_to<std::vector<std::string>>(ring.at("hosts")), ring.at("at").as_int64()};
         }
-    }
-    if (const auto* inherited = in.as_object().if_contains("inherited_ddl")) {
-        for (const auto& at : inherited->as_array()) record.inherited_ddl.insert(at.as_int64());
     }
     if (const auto* removals = in.as_object().if_contains("removals")) {
         for (const auto& one : removals->as_array()) {
@@ -90,9 +87,6 @@ ServiceRecord service_from(const json::value& in) {
     }
     if (const auto* look = in.as_object().if_contains("first_look"))
         record.first_look = static_cast<ServiceRecord::Look>(look->to_number<int>());
-    if (const auto* tenants = in.as_object().if_contains("former_tenants")) {
-        for (const auto& tenant : tenants->as_array()) record.former_tenants.emplace(tenant.as_string());
-    }
     return record;
 }
 
@@ -106,8 +100,6 @@ RowChange service_note(const ServiceRecord& record) {
                                        {"why", one.why},
                                        {"column", one.indexed_column}});
     }
-    json::array starts;
-    for (const auto& nodes : record.node_starts) starts.push_back(json::object(nodes.begin(), nodes.end()));
     json::array rings;
     for (const auto& ring : record.rings)
         rings.push_back(json::object{{"hosts", json::value_from(ring.hosts)}, {"at", ring.changed_at}});
@@ -126,7 +118,7 @@ RowChange service_note(const ServiceRecord& record) {
         {"rings", std::move(rings)},
         {"inherited_ddl", json::array(record.inherited_ddl.begin(), record.inherited_ddl.end())},
         {"removals", std::move(removals)},
-        {"node_starts", std::move(starts)}};
+        {"node_starts", json::value_from(record.node_starts)}};
     return note_change(kServiceNote, json::serialize(all));
 }
 
