@@ -1,4 +1,3 @@
-#include <istream>
 #include <ostream>
 
 #include <fmt/format.h>
@@ -36,7 +35,6 @@ std::string render_cleanup_plan(const Command& command, const boost::json::value
 
 Exit run_cleanup(Session& session) {
     const auto& command = session.command();
-    const auto& around = session.around();
     Request request{Method::post, migration_path(command.name) + "/cleanup", pace_of(command)};
     if (command.delete_counters) request.body["delete_counters"] = true;
     if (command.force) request.body["force"] = true;
@@ -53,13 +51,9 @@ Exit run_cleanup(Session& session) {
     const auto name = text(plan.document, "migration");
     if (!command.is_brief) session.err() << render_cleanup_plan(command, plan.document);
     auto typed = command.confirm;
-    if (typed.empty() && around.terminal.input_is_terminal && around.input) {
-        session.err() << fmt::format(
-                             "The rows are deleted permanently. Type the migration's name ({}) to "
-                             "continue: ",
-                             name)
-                      << std::flush;
-        std::getline(*around.input, typed);
+    if (typed.empty() && session.is_attended()) {
+        typed = session.prompt(
+            fmt::format("The rows are deleted permanently. Type the migration's name ({}) to continue: ", name));
     }
     if (typed != name) {
         return session.refuse("invalid_argument", "the cleanup is not confirmed; nothing was changed",

@@ -1,5 +1,4 @@
 #include <algorithm>
-#include <istream>
 #include <optional>
 #include <ostream>
 
@@ -37,31 +36,24 @@ std::string cluster_report(const Command& command, const boost::json::value& rep
 }
 
 /// Returns an exit status if the command must not go on.
-std::optional<Exit> confirm_cluster(Session& session, std::istream& in, std::ostream& err) {
+std::optional<Exit> confirm_cluster(Session& session) {
     const auto& command = session.command();
     auto request = cluster_request(command);
     request.body["dry_run"] = true;
     REPLY_OR_EXIT(const auto reply, session.ask(request));
-    err << cluster_report(command, reply.document)
-        << (command.verb == Verb::cluster_adopt
-                ? "Penumbra writes the schema and the rows to this cluster."
-                : "Penumbra stops writing to this cluster and drops its pending writes.")
-        << fmt::format("\nType '{}' to continue: ", command.cluster) << std::flush;
-    std::string typed;
-    std::getline(in, typed);
-    if (typed == command.cluster) return std::nullopt;
-    err << fmt::format("penumbra: '{}' is not '{}'; nothing was changed\n", printable(typed), command.cluster);
-    return Exit::refused;
+    session.err() << cluster_report(command, reply.document)
+                  << (command.verb == Verb::cluster_adopt
+                          ? "Penumbra writes the schema and the rows to this cluster."
+                          : "Penumbra stops writing to this cluster and drops its pending writes.");
+    return session.confirm(fmt::format("\nType '{}' to continue: ", command.cluster), command.cluster);
 }
 
 }  // namespace
 
 Exit run_cluster(Session& session) {
     const auto& command = session.command();
-    const auto& around = session.around();
-    auto& err = session.err();
-    if (!command.dry_run && around.terminal.input_is_terminal && around.input) {
-        if (const auto end = confirm_cluster(session, *around.input, err)) return *end;
+    if (!command.dry_run && session.is_attended()) {
+        if (const auto end = confirm_cluster(session)) return *end;
     }
     REPLY_OR_EXIT(const auto reply, session.ask(cluster_request(command)));
     const auto* next =

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <array>
-#include <istream>
 #include <ostream>
 #include <set>
 #include <sstream>
@@ -85,8 +84,7 @@ class ForEach {
     std::optional<Exit> confirm() {
         const bool deletes = command_.verb == Verb::cleanup || command_.verb == Verb::set_aside_drop;
         const bool completes = command_.verb == Verb::complete || command_.to == "target_only";
-        const auto& around = session_.around();
-        const bool asks = command_.confirm.empty() && around.terminal.input_is_terminal && around.input;
+        const bool asks = command_.confirm.empty() && session_.is_attended();
         if (!deletes && !(completes && asks)) return std::nullopt;
         auto& err = session_.err();
         const auto number = std::to_string(names_.size());
@@ -103,10 +101,9 @@ class ForEach {
                 // A refusal is shown here, and counts when the command itself is refused.
                 if (const auto exit = run(std::move(looking), err, err); exit == Exit::unreachable) return exit;
             }
-            err << fmt::format("{}. Type the number of these migrations ({}) to continue: ",
-                               deletes ? "This cannot be undone" : "There is no way back from target_only", number)
-                << std::flush;
-            std::getline(*around.input, typed);
+            typed = session_.prompt(
+                fmt::format("{}. Type the number of these migrations ({}) to continue: ",
+                            deletes ? "This cannot be undone" : "There is no way back from target_only", number));
         }
         if (typed == number) return std::nullopt;
         return session_.refuse(

@@ -75,12 +75,10 @@ Exit JobFollower::start_and_follow(const Request& request, std::string_view kind
 std::variant<Reply, Exit> JobFollower::start_or_join(const Request& request, std::string_view kind) {
     // A migration runs one job at a time, so a repeated request gets 409 and joins the job.
     auto reply = command_.discard_newer ? session_.client().send(request) : session_.send_patiently(request);
-    if (!reply) return session_.unreachable(reply.error(), request.method);
-    if (reply.value().status == 409) {
+    if (reply && reply.value().status == 409) {
         if (auto running = join_running(kind)) return std::move(*running);
     }
-    if (reply.value().refused()) return session_.refused(reply.value());
-    return std::move(reply).value();
+    return session_.accept(std::move(reply), request.method);
 }
 
 std::variant<Reply, Exit> JobFollower::watch_to_the_end(Reply reply) {

@@ -1,6 +1,7 @@
 #include "cli/commands/session.h"
 
 #include <algorithm>
+#include <istream>
 #include <ostream>
 #include <thread>
 
@@ -62,6 +63,20 @@ std::optional<Exit> Session::take_tenants_file() {
     return std::nullopt;
 }
 
+std::string Session::prompt(const std::string& question) {
+    err_ << question << std::flush;
+    std::string typed;
+    std::getline(*around_.input, typed);
+    return typed;
+}
+
+std::optional<Exit> Session::confirm(const std::string& question, const std::string& word) {
+    const auto typed = prompt(question);
+    if (typed == word) return std::nullopt;
+    err_ << fmt::format("penumbra: '{}' is not '{}'; nothing was changed\n", printable(typed), word);
+    return Exit::refused;
+}
+
 void Session::print(const Reply& reply, const std::string& for_people) {
     if (command_.format != Format::json) {
         out_ << for_people;
@@ -103,8 +118,11 @@ Exit Session::refuse(std::string_view code, const std::string& message, std::str
 std::variant<Reply, Exit> Session::ask(const Request& request) {
     const bool is_long_command = command_.verb == Verb::run || command_.verb == Verb::job_watch;
     const bool changes_nothing = request.method == Method::get || truth(request.body, "dry_run");
-    auto reply = is_long_command && changes_nothing ? send_patiently(request) : client_.send(request);
-    if (!reply) return unreachable(reply.error(), request.method);
+    return accept(is_long_command && changes_nothing ? send_patiently(request) : client_.send(request), request.method);
+}
+
+std::variant<Reply, Exit> Session::accept(Result<Reply> reply, Method method) {
+    if (!reply) return unreachable(reply.error(), method);
     if (reply.value().refused()) return refused(reply.value());
     return std::move(reply).value();
 }
@@ -132,12 +150,7 @@ Exit Session::unreachable(const Error& error, Method method) {
                      : "Check the log of `penumbra serve`, or give another address with --admin HOST:PORT or "
                        "PENUMBRA_ADMIN.";
     }
-    if (command_.format == Format::json) {
-        const auto code = error.code == Errc::timeout ? Errc::timeout : Errc::unavailable;
-        out_ << json::serialize(json::object{{"error", {{"code", to_string(code)}, {"message", message}}}})
-             << std::endl;
-    }
-    err_ << fmt::format("penumbra: {}\n{}{}", message, remedy, remedy.empty() ? "" : "\n");
+    refuse(to_string(error.code == Errc::timeout ? Errc::timeout : Errc::unavailable), message, remedy);
     return Exit::unreachable;
 }
 

@@ -44,8 +44,17 @@ class Session {
 
     /// Returns an exit status if the request failed. The user was told then.
     std::variant<Reply, Exit> ask(const Request& request);
+    /// The same for a request that the caller has sent.
+    std::variant<Reply, Exit> accept(Result<Reply> reply, Method method);
     /// Outlasts a restart or a change of leader. The request must be safe to repeat.
     Result<Reply> send_patiently(const Request& request);
+
+    /// Whether somebody is there to answer prompt().
+    bool is_attended() const { return around_.terminal.input_is_terminal && around_.input != nullptr; }
+    /// Returns the line that the user types.
+    std::string prompt(const std::string& question);
+    /// Prompts, and returns an exit status unless the user types `word`.
+    std::optional<Exit> confirm(const std::string& question, const std::string& word);
 
     void print(const Reply& reply, const std::string& for_people);
     /// Prints nothing with `-o json`, whose output is one document.

@@ -1,6 +1,5 @@
 #include "cli/commands/single_request.h"
 
-#include <istream>
 #include <ostream>
 
 #include <fmt/format.h>
@@ -32,40 +31,30 @@ std::string expand_path(const char* path, const Command& command) {
                        fmt::arg("migration", name.empty() ? "" : "/migrations/" + name));
 }
 
-Exit tell_reply(Session& session, Method method, const Result<Reply>& reply, const Render& render,
-                IsProblem is_problem = nullptr) {
-    if (!reply) return session.unreachable(reply.error(), method);
-    if (reply.value().refused()) return session.refused(reply.value());
-    const auto& document = reply.value().document;
-    session.print(reply.value(), render(document));
+Exit tell_reply(Session& session, const Reply& reply, const Render& render, IsProblem is_problem = nullptr) {
+    const auto& document = reply.document;
+    session.print(reply, render(document));
     const bool would_be_refused = truth(document, "dry_run") && has_closed_gate(document) && !session.command().force;
     const bool has_problem = !list(document, "failed").empty() || (is_problem && is_problem(document));
     return would_be_refused || has_problem ? Exit::refused : Exit::done;
 }
 
 Exit send_and_tell(Session& session, const Request& request, const Render& render, IsProblem is_problem = nullptr) {
-    return tell_reply(session, request.method, session.client().send(request), render, is_problem);
+    REPLY_OR_EXIT(const auto reply, session.ask(request));
+    return tell_reply(session, reply, render, is_problem);
 }
 
 /// Shows the gates and what stays behind, and asks for the name. Returns an exit status if the command must not go on.
 std::optional<Exit> confirm_completion(Session& session, Request request) {
     const auto& command = session.command();
     request.body["dry_run"] = true;
-    auto reply = session.client().send(request);
-    if (!reply) return session.unreachable(reply.error(), Method::get);
-    if (reply.value().refused()) return session.refused(reply.value());
-    const auto& document = reply.value().document;
+    REPLY_OR_EXIT(const auto reply, session.accept(session.client().send(request), Method::get));
+    const auto& document = reply.document;
     if (has_closed_gate(document) && !command.force) return std::nullopt;  // the order itself is refused, and audited
     const auto name = text(document, "name");
-    session.err() << render_gates(document, session.glyphs()) << render_left_on_source(document)
-                  << fmt::format("There is no way back from target_only. Type the migration's name ({}) to continue: ",
-                                 name)
-                  << std::flush;
-    std::string typed;
-    std::getline(*session.around().input, typed);
-    if (typed == name) return std::nullopt;
-    session.err() << fmt::format("penumbra: '{}' is not '{}'; nothing was changed\n", printable(typed), name);
-    return Exit::refused;
+    session.err() << render_gates(document, session.glyphs()) << render_left_on_source(document);
+    return session.confirm(
+        fmt::format("There is no way back from target_only. Type the migration's name ({}) to continue: ", name), name);
 }
 
 }  // namespace
@@ -134,18 +123,18 @@ Exit run_delete(Session& session) {
 
 Exit run_phase_change(Session& session) {
     const auto& command = session.command();
-    const auto& around = session.around();
     Request request{Method::post,
                     fmt::format("{}/{}", migration_path(command.name), command.action),
                     {{"dry_run", command.dry_run}, {"force", command.force}}};
     if (!command.reason.empty()) request.body["reason"] = command.reason;
     if (command.verb == Verb::switch_) request.body["to"] = command.to;
-    if (command.verb == Verb::complete && !command.dry_run && around.terminal.input_is_terminal && around.input) {
+    if (command.verb == Verb::complete && !command.dry_run && session.is_attended()) {
         if (const auto end = confirm_completion(session, request)) return *end;
     }
     const bool may_complete = command.verb == Verb::complete || command.verb == Verb::switch_;
-    const auto reply = may_complete ? PhaseStepper(session).change_phase(request) : session.client().send(request);
-    return tell_reply(session, request.method, reply, [&](const json::value& it) {
+    auto sent = may_complete ? PhaseStepper(session).change_phase(request) : session.client().send(request);
+    REPLY_OR_EXIT(const auto reply, session.accept(std::move(sent), request.method));
+    return tell_reply(session, reply, [&](const json::value& it) {
         return (command.is_brief ? render_change_briefly : render_change)(it, command.force, session.glyphs());
     });
 }
