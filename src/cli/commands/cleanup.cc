@@ -14,8 +14,7 @@ namespace {
 std::string render_cleanup_plan(const Command& command, const boost::json::value& plan) {
     Table tables({{"TABLE"}, {"ROWS (ESTIMATED)", Align::right}});
     for (const auto& one : list(plan, "tables")) {
-        const auto* rows = find(one, "rows");
-        tables.add({text(one, "table"), rows && rows->is_number() ? grouped(count(one, "rows")) : "unknown"});
+        tables.add({text(one, "table"), has_number(one, "rows") ? grouped(count(one, "rows")) : "unknown"});
     }
     auto out = fmt::format("A cleanup of {} deletes its rows from {} on the {}.\n", text(plan, "migration"),
                            counted(list(plan, "tables").size(), "table"), text(plan, "cluster"));

@@ -27,13 +27,8 @@ Reply as_reply(const json::value& document) {
     return {200, json::serialize(document), document};
 }
 
-const json::value* job_in(const json::value& migration) {
-    const auto* job = find(migration, "job");
-    return job && job->is_object() ? job : nullptr;
-}
-
 std::optional<Reply> job_under_way(const json::value& migration) {
-    const auto* job = job_in(migration);
+    const auto* job = find_object(migration, "job");
     return job ? std::optional(as_reply(*job)) : std::nullopt;
 }
 
@@ -101,7 +96,7 @@ std::variant<Reply, Exit> JobFollower::watch_to_the_end(Reply reply) {
 std::optional<json::value> JobFollower::joinable(std::string_view kind) {
     const auto look = session_.client().send({Method::get, migration_path(command_.name)});
     if (!look || look.value().refused()) return std::nullopt;  // the refusal itself is told
-    const auto* job = job_in(look.value().document);
+    const auto* job = find_object(look.value().document, "job");
     if (!job || text(*job, "kind") != kind) return std::nullopt;
     // One that only looks would leave the differences that were to be repaired.
     if (command_.discard_newer || (command_.repair && !truth(*job, "repair"))) return std::nullopt;
@@ -122,8 +117,7 @@ std::optional<std::variant<Reply, Exit>> JobFollower::join_running(std::string_v
 }
 
 Exit JobFollower::follow(Reply reply) {
-    const auto* id = find(reply.document, "id");
-    if (!id || !id->is_number())
+    if (!has_number(reply.document, "id"))
         return session_.unreachable({Errc::malformed, "the response has no job id"}, Method::post);
     const auto job_id = count(reply.document, "id");
     if (command_.detach) {
@@ -177,8 +171,7 @@ Exit JobFollower::ended(const Reply& reply) {
     session_.print(reply, render_job(job));
     const auto state = text(job, "state");
     if (state != "done") {
-        const auto* error = find(job, "error");
-        const auto why = error && error->is_object() ? text(*error, "message") : text(job, "error");
+        const auto why = text(job, find_object(job, "error") ? "error/message" : "error");
         session_.err() << fmt::format("penumbra: the {} of {} {}{}\n", text(job, "kind"), text(job, "migration"),
                                       state == "cancelled" ? "was cancelled" : "failed", why == "-" ? "" : ": " + why);
         return Exit::refused;

@@ -14,8 +14,7 @@ namespace penumbra::cli {
 
 /// The command's pace, as members of a request.
 boost::json::object pace_of(const Command& command);
-/// The running job in a migration's document, or null.
-const boost::json::value* job_in(const boost::json::value& migration);
+/// The running job in a migration's document.
 std::optional<Reply> job_under_way(const boost::json::value& migration);
 Reply as_reply(const boost::json::value& document);
 

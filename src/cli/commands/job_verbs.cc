@@ -29,8 +29,7 @@ std::string after_order(const json::value& job, Verb verb) {
         return fmt::format("{}: {} paused; `penumbra job resume {}` resumes it\n", name, kind, name);
     std::string pace;
     const auto bound = [&](std::string_view at, std::string_view unit) {
-        const auto* value = find(job, at);
-        if (!value || !value->is_number()) return;
+        if (!has_number(job, at)) return;
         pace += count(job, at) == 0 ? fmt::format(", with no limit on {}", unit)
                                     : fmt::format(", at most {} {}", grouped(count(job, at)), unit);
     };
@@ -73,7 +72,7 @@ Exit run_job_order(Session& session) {
     REPLY_OR_EXIT(auto asked, session.ask({Method::get, migration_path(command.name)}));
     const auto migration = std::move(asked).document;
     const auto name = text(migration, "name");
-    const auto* job = job_in(migration);
+    const auto* job = find_object(migration, "job");
     if (!job) {
         if (command.verb != Verb::job_watch) {
             const auto why = fmt::format("no copy or verify of {} is running", name);
@@ -117,16 +116,13 @@ std::string render_jobs(const json::value& document) {
                  {"WHY"}});
     for (const auto& job : jobs) {
         const bool runs = text(job, "state") == "running";
-        const auto* left = find(job, "progress/seconds_left");
-        const auto* error = find(job, "error");
-        const auto why = runs                          ? text(job, "progress/waits")
-                         : error && error->is_object() ? text(*error, "message")
-                                                       : text(job, "error");
+        const bool has_estimate = runs && has_number(job, "progress/seconds_left");
+        const auto why =
+            runs ? text(job, "progress/waits") : text(job, find_object(job, "error") ? "error/message" : "error");
         table.add({text(job, "id"), text(job, "migration"), text(job, "kind"),
                    truth(job, "paused") ? "paused" : text(job, "state"), runs ? job_percent(job) : "-",
                    grouped(count(job, "progress/rows")),
-                   runs && left && left->is_number() ? duration(number(job, "progress/seconds_left")) : "-",
-                   why == "-" ? "" : why});
+                   has_estimate ? duration(number(job, "progress/seconds_left")) : "-", why == "-" ? "" : why});
     }
     return table.str();
 }

@@ -116,9 +116,9 @@ std::string sync_of(const json::value& migration) {
 }
 
 std::string rpo_of(const json::value& migration) {
-    const auto* rpo = find(migration, "health/rpo_seconds");
-    if (!rpo || !rpo->is_number()) return text(migration, "health/sync") == "unknown" ? "unknown" : "-";
-    const auto seconds = number(*rpo, "");
+    if (!has_number(migration, "health/rpo_seconds"))
+        return text(migration, "health/sync") == "unknown" ? "unknown" : "-";
+    const auto seconds = number(migration, "health/rpo_seconds");
     // "0 s" promises that the shadow has every write, so a small lag must not round to it.
     return seconds > 0 && seconds < 1 ? "<1 s" : short_age(seconds);
 }
@@ -144,7 +144,7 @@ void add_health(Table& table, const json::value& migration) {
     if (const auto why = text_or_empty(migration, "health/unknown_reason"); !why.empty()) sync += ": " + why;
     table.add({"sync", sync});
     if (auto doubt = text_or_empty(migration, "health/doubt/extent"); !doubt.empty()) {
-        if (const auto* seconds = find(migration, "health/doubt/seconds"); seconds && seconds->is_number())
+        if (has_number(migration, "health/doubt/seconds"))
             doubt += "; the verify takes about " + duration(std::ceil(number(migration, "health/doubt/seconds")));
         if (text_or_empty(migration, "health/unknown_reason").empty())
             doubt += ": " + text(migration, "health/doubt/why");

@@ -23,8 +23,7 @@ std::string title(const json::value& job) {
 
 /// Older servers have no `share`, and always an estimate.
 bool lacks_estimate(const json::value& job) {
-    const auto* progress = find(job, "progress");
-    const auto* share = progress && progress->is_object() ? progress->get_object().if_contains("share") : nullptr;
+    const auto* share = find(job, "progress/share");
     return share && share->is_null();
 }
 
@@ -44,8 +43,8 @@ std::string numbers(const json::value& job) {
     }
     if (const auto bytes = number(job, "progress/bytes_per_second"); bytes > 0)
         out += fmt::format("  {:.1f} MiB/s read", bytes / (1 << 20));
-    const auto* left = find(job, "progress/seconds_left");
-    if (left && left->is_number()) out += fmt::format("  {} left", duration(number(job, "progress/seconds_left")));
+    if (has_number(job, "progress/seconds_left"))
+        out += fmt::format("  {} left", duration(number(job, "progress/seconds_left")));
     const auto* waits = find(job, "progress/waits");
     if (waits && waits->is_string()) out += "  waits: " + text(job, "progress/waits");
     return out;

@@ -133,9 +133,9 @@ std::string render_schema_advice(const json::value& job) {
 
 /// Counts of a result that are worth a word only when they are not zero: whatever the server has beside the usual ones.
 std::string render_other_counts(const json::value& job) {
-    const auto* result = find(job, "result");
+    const auto* result = find_object(job, "result");
     std::string out;
-    if (!result || !result->is_object()) return out;
+    if (!result) return out;
     for (const auto& [key, value] : result->get_object()) {
         std::string name(key.data(), key.size());
         const bool usual =
@@ -228,12 +228,10 @@ std::string render_status(const json::value& status, const Terminal& terminal) {
                                          milliseconds(status, "requests/longest_hold_ms"))});
     numbers.add({"shadow", fmt::format("{}, {} failed", counted(count(status, "shadow/writes"), "write"),
                                        grouped(count(status, "shadow/failures")))});
-    const auto* journal = find(status, "journal");
-    const json::value none;
     const auto rejected = count(status, "journal/set_aside");
     numbers.add(
         {"pending",
-         unknown_pending(status).value_or(pending(journal ? *journal : none)) +
+         unknown_pending(status).value_or(pending(member_or_null(status, "journal"))) +
              (rejected ? fmt::format("; {} rejected: `penumbra rejected list`", counted(rejected, "write")) : "")});
     if (find(status, "journal/covers_seconds"))
         numbers.add({"journal", journal_cover(number(status, "journal/covers_seconds"))});
@@ -247,10 +245,9 @@ std::string render_status(const json::value& status, const Terminal& terminal) {
     out += render_worst(migrations, terminal);
     std::string jobs;
     for (const auto& one : migrations) {
-        const auto* job = find(one, "job");
-        if (job && job->is_object()) {
+        if (const auto* job = find_object(one, "job")) {
             jobs += progress_line(*job) + "\n";
-        } else if (const auto* failed = find(one, "failed_job"); failed && failed->is_object()) {
+        } else if (const auto* failed = find_object(one, "failed_job")) {
             const auto kind = text(*failed, "kind");
             const auto why = text_or_empty(*failed, "error");
             jobs += fmt::format("{} {}: {}; retry with `penumbra {} {}`\n", kind, text(one, "name"),
@@ -305,12 +302,11 @@ std::string render_migration(const json::value& migration, const Glyphs& glyphs,
     table.add({"shadowed since", text(migration, "shadow_since")});
     table.add({"copy", describe_copy(migration)});
     table.add({"verify", describe_verify(migration)});
-    if (const auto* job = find(migration, "job"); job && job->is_object())
-        table.add({"running job", progress_line(*job)});
+    if (const auto* job = find_object(migration, "job")) table.add({"running job", progress_line(*job)});
     table.add({"pending", pending(migration)});
     add_health(table, migration);
     add_reads(table, migration);
-    if (const auto* last = find(migration, "last_switch"); last && last->is_object()) {
+    if (const auto* last = find_object(migration, "last_switch")) {
         table.add({"last switch", fmt::format("{} {} {}, {}{}", text(*last, "from"), glyphs.arrow, text(*last, "to"),
                                               hold_text(*last), since(*last, "at"))});
     }
@@ -356,12 +352,11 @@ std::string render_audit(const json::value& document, const Glyphs& glyphs) {
         const auto change = from.empty() && to.empty()   ? "-"
                             : from.empty() || to.empty() ? from + to
                                                          : fmt::format("{} {} {}", from, glyphs.arrow, to);
-        const auto* wait = find(one, "wait_ms");
         const auto error = text_or_empty(one, "error");
         const auto reason = text_or_empty(one, "reason");
         table.add({text(one, "at"), text(one, "by"), text(one, "migration"), text(one, "command"), change,
                    text(one, "outcome") + (truth(one, "forced") ? ", forced" : ""),
-                   wait && wait->is_number() ? milliseconds(one, "wait_ms") : "-",
+                   has_number(one, "wait_ms") ? milliseconds(one, "wait_ms") : "-",
                    error.empty() ? (reason.empty() ? "-" : reason) : error});
     }
     return table.str();
@@ -404,7 +399,7 @@ std::string application_changes(const json::value& finish) {
     table.add({"local data centre", before.empty() || before == datacenter
                                         ? datacenter
                                         : fmt::format("{}; a driver that keeps {} finds no host", datacenter, before)});
-    if (const auto* renamed = find(finish, "applications/keyspaces"); renamed && renamed->is_object()) {
+    if (const auto* renamed = find_object(finish, "applications/keyspaces")) {
         for (const auto& one : renamed->get_object())
             table.add({"keyspace " + std::string(one.key()), text(*renamed, one.key())});
     }

@@ -44,13 +44,13 @@ std::string speed_of(const boost::json::value& cluster) {
 }  // namespace
 
 void add_reads(Table& table, const boost::json::value& migration) {
-    const auto* reads = find(migration, "reads");
-    if (!reads || !reads->is_object()) return;
+    const auto* reads = find_object(migration, "reads");
+    if (!reads) return;
     table.add({"reads compared", results_of(*reads)});
     for (const auto* side : {"source", "target"}) {
         const auto* cluster = find(*reads, side);
-        const auto* latency = cluster ? find(*cluster, "latency") : nullptr;
-        if (latency && latency->is_object()) table.add({fmt::format("  by the {}", side), speed_of(*cluster)});
+        if (cluster && find_object(*cluster, "latency"))
+            table.add({fmt::format("  by the {}", side), speed_of(*cluster)});
     }
 }
 

@@ -61,8 +61,8 @@ double copied_share(const json::value& migration) {
     // A verify has proven a target that was loaded another way.
     if (text(migration, "copy/state") == "none" && text(migration, "verify/state") == "clean") return 1;
     if (text(migration, "copy/state") == "done" || text(migration, "phase") == "target_only") return 1;
-    const auto* job = find(migration, "job");
-    return job && job->is_object() && text(*job, "kind") == "copy" ? job_share(*job) : 0;
+    const auto* job = find_object(migration, "job");
+    return job && text(*job, "kind") == "copy" ? job_share(*job) : 0;
 }
 
 std::string copied(const json::value& migration) {

@@ -140,7 +140,7 @@ json::object verify_report(const json::value& job, const json::value& migration,
 
 std::string verify_report_page(const json::value& report) {
     HtmlRows kinds{{"Kind", "Differences"}};
-    if (const auto* by_kind = find(report, "result/by_kind"); by_kind && by_kind->is_object()) {
+    if (const auto* by_kind = find_object(report, "result/by_kind")) {
         for (const auto& kind : by_kind->get_object())
             kinds.push_back({printable(kind.key()), grouped(count(kind.value(), ""))});
     }

@@ -25,6 +25,16 @@ const json::value* find(const json::value& in, std::string_view at) {
     return value;
 }
 
+const json::value* find_object(const json::value& in, std::string_view at) {
+    const auto* value = find(in, at);
+    return value && value->is_object() ? value : nullptr;
+}
+
+bool has_number(const json::value& in, std::string_view at) {
+    const auto* value = find(in, at);
+    return value && value->is_number();
+}
+
 std::string printable(std::string_view text) {
     std::string out;
     out.reserve(text.size());

@@ -11,6 +11,9 @@
 namespace penumbra::cli {
 
 const boost::json::value* find(const boost::json::value& in, std::string_view at);
+/// Null unless it is an object.
+const boost::json::value* find_object(const boost::json::value& in, std::string_view at);
+bool has_number(const boost::json::value& in, std::string_view at);
 /// A string as it is, a number or a truth value written out, a dash for everything else. Safe to print: see
 /// printable().
 std::string text(const boost::json::value& in, std::string_view at);

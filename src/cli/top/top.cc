@@ -71,8 +71,8 @@ TopLine headline(const TopData& data) {
 }
 
 std::string latency(const json::value& cluster, std::string_view which) {
-    const auto* value = find(cluster, fmt::format("latency/{}_ms", which));
-    return value && value->is_number() ? fmt::format("{:.1f} ms", number(*value, "")) : "-";
+    const auto at = fmt::format("latency/{}_ms", which);
+    return has_number(cluster, at) ? fmt::format("{:.1f} ms", number(cluster, at)) : "-";
 }
 
 /// Both clusters, their latency side by side.
