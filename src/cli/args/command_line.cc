@@ -189,19 +189,12 @@ class Parser {
     std::vector<DeclaredVerb> declared() const {
         std::vector<DeclaredVerb> verbs;
         for (const auto& help : verbs_) {
-            const auto* app = &app_;
-            const std::string_view words = help.words;
-            for (std::size_t at = 0; at < words.size();) {
-                const auto end = std::min(words.find(' ', at), words.size());
-                app = app->get_subcommand(std::string(words.substr(at, end - at)));
-                at = end + 1;
-            }
             const bool names = help.takes != Takes::nothing && help.takes != Takes::word;
             DeclaredVerb verb{help.words,
                               help.arguments,
                               help.summary,
                               help.more,
-                              options_of(*app),
+                              options_of(*subcommands_.at(help.verb)),
                               help.verb == Verb::tenant_show    ? DeclaredVerb::Names::tenants
                               : help.verb == Verb::debug_bundle ? DeclaredVerb::Names::files
                               : is_cluster_verb(help.verb)      ? DeclaredVerb::Names::clusters
@@ -347,6 +340,7 @@ class Parser {
         }
         const auto action = words.substr(space == std::string_view::npos ? 0 : space + 1);
         auto* verb = at->add_subcommand(std::string(action), help.summary);
+        subcommands_[help.verb] = verb;
         verb->footer(help.more);
         verb->parse_complete_callback([this, &help, action] {
             command_.verb = help.verb;
@@ -422,7 +416,8 @@ class Parser {
     Command command_;
     Takes takes_ = Takes::nothing;
     CLI::App app_{"", "penumbra"};
-    std::map<std::string, CLI::App*> groups_;  ///< "migration", "tenant", "schema", ...; owned by app_
+    std::map<std::string, CLI::App*> groups_;     ///< "migration", "tenant", "schema", ...; owned by app_
+    std::map<Verb, const CLI::App*> subcommands_;  ///< owned by app_
 };
 
 }  // namespace

@@ -3,12 +3,14 @@
 #include <algorithm>
 #include <array>
 #include <cstdint>
+#include <iterator>
 #include <optional>
 #include <set>
 #include <span>
 
 #include <boost/algorithm/string/case_conv.hpp>
 #include <boost/algorithm/string/predicate.hpp>
+#include <boost/locale/utf.hpp>
 #include <fmt/format.h>
 
 #include "base/input_file.h"
@@ -25,13 +27,6 @@ std::string_view without_blanks(std::string_view text) {
     return text.substr(begin, text.find_last_not_of(kBlanks) + 1 - begin);
 }
 
-void append_utf8(std::uint32_t point, std::string& out) {
-    constexpr std::array<std::uint32_t, 4> kLeads{0x00, 0xC0, 0xE0, 0xF0};
-    const std::size_t tail = point < 0x80 ? 0 : point < 0x800 ? 1 : point < 0x10000 ? 2 : 3;
-    out += static_cast<char>(kLeads[tail] | (point >> (6 * tail)));
-    for (auto i = tail; i > 0; --i) out += static_cast<char>(0x80 | ((point >> (6 * (i - 1))) & 0x3F));
-}
-
 /// A lone surrogate or half a unit becomes a NUL, so that its line is refused.
 std::string from_utf16(std::string_view bytes, bool is_big_endian) {
     const auto unit = [&](std::size_t at) -> std::uint32_t {
@@ -46,7 +41,7 @@ std::string from_utf16(std::string_view bytes, bool is_big_endian) {
             at += 2;
             point = 0x10000 + ((point & 0x3FF) << 10 | (unit(at) & 0x3FF));
         }
-        append_utf8(point >> 11 == 0x1B ? 0 : point, out);
+        boost::locale::utf::utf_traits<char>::encode(point >> 11 == 0x1B ? 0 : point, std::back_inserter(out));
     }
     return bytes.size() % 2 == 0 ? out : out + '\0';
 }

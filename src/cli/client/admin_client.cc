@@ -1,6 +1,7 @@
 #include "cli/client/admin_client.h"
 
 #include <algorithm>
+#include <array>
 #include <charconv>
 #include <optional>
 #include <thread>
@@ -19,6 +20,8 @@ constexpr std::uint16_t kDefaultPort = 8080;
 constexpr int kMostHops = 3;  ///< while the lead changes two proxies may name each other
 constexpr Nanos kLeaderWait = Seconds(8);
 constexpr Nanos kLeaderPollInterval = Millis(200);
+/// By Method.
+constexpr std::array kMethodNames{"GET", "POST", "DELETE"};
 
 }  // namespace
 
@@ -93,28 +96,12 @@ Result<TlsContextPtr> tls_of(const AdminAddress& address, const AdminTls& flags,
     return TlsContext::make(TlsRole::client, std::move(options));
 }
 
-namespace {
-
-std::string verb_of(Method method) {
-    switch (method) {
-        case Method::get:
-            return "GET";
-        case Method::post:
-            return "POST";
-        case Method::delete_:
-            return "DELETE";
-    }
-    return {};
-}
-
-}  // namespace
-
 Result<http::Response> AdminClient::exchange(const Request& request) const {
     const auto by = Deadline::in(Clock::system(), answer_timeout_);
     auto addresses = resolve({address_.host, address_.port});
     if (!addresses) return fail(Errc::unavailable, addresses.error().what);
     if (address_.tls) address_.tls->known_as(address_.host, addresses.value());
-    http::ClientRequest message{verb_of(request.method), request.path};
+    http::ClientRequest message{kMethodNames[static_cast<std::size_t>(request.method)], request.path};
     message.headers = {{"Host", to_string(address_)}, {"User-Agent", "penumbra"}, {"Accept", "application/json"}};
     if (!token_.empty()) message.headers.emplace_back("Authorization", "Bearer " + token_);
     if (request.method == Method::post) {

@@ -87,7 +87,7 @@ std::optional<Exit> PhaseStepper::go_back(const std::string& why) {
             if (const auto* end = std::get_if<Exit>(&stopped)) return *end;
         } else if (place == 0) {
             return std::nullopt;
-        } else if (const auto end = step_to(phase_at(place - 1), why)) {
+        } else if (const auto end = step_to(kPhases.at(static_cast<std::size_t>(place - 1)), why)) {
             return end;
         }
     }

@@ -86,8 +86,10 @@ Exit run_schema_copy(Session& session) {
     const auto& command = session.command();
     json::object body{{"dry_run", command.dry_run}};
     if (!command.tables.empty()) body["tables"] = json::value_from(command.tables);
-    return send_and_tell(session, {Method::post, "/v1/schema/copy", std::move(body)},
-                         command.is_brief ? render_schema_copy_briefly : render_schema_copy, has_schema_difference);
+    const auto render = [&](const json::value& it) {
+        return render_schema_copy(it, command.is_brief ? Steps::refused : Steps::all);
+    };
+    return send_and_tell(session, {Method::post, "/v1/schema/copy", std::move(body)}, render, has_schema_difference);
 }
 
 Exit run_create(Session& session) {

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstdint>
 #include <string>
 
 #include <boost/json.hpp>
@@ -29,7 +30,9 @@ std::string render_tenant(const boost::json::value& tenant);
 std::string render_audit(const boost::json::value& document, const Glyphs& glyphs);
 std::string render_schema_report(const boost::json::value& document);
 std::string render_schema_diff(const boost::json::value& document);
-std::string render_schema_copy(const boost::json::value& document);
+enum class Steps : std::uint8_t { all, refused };
+/// Steps::refused gives a count in place of the statements that succeeded.
+std::string render_schema_copy(const boost::json::value& document, Steps shown);
 std::string render_change(const boost::json::value& change, bool forced, const Glyphs& glyphs);
 /// What follows "journal" in a status.
 std::string journal_cover(double seconds);
@@ -55,8 +58,6 @@ std::string render_gates(const boost::json::value& document, const Glyphs& glyph
 std::string render_left_on_source(const boost::json::value& change);
 /// The same as render_change() without the open gates. Empty if the change needs no attention.
 std::string render_change_briefly(const boost::json::value& change, bool forced, const Glyphs& glyphs);
-/// The same as render_schema_copy(), with a count in place of the statements that succeeded.
-std::string render_schema_copy_briefly(const boost::json::value& document);
 std::string render_purpose(const boost::json::value& migration);
 std::string render_finish(const boost::json::value& document);
 

@@ -81,11 +81,7 @@ std::string render_schema_diff(const json::value& document) {
     return out + not_carried(document);
 }
 
-namespace {
-
-enum class Steps : std::uint8_t { all, refused };
-
-std::string schema_copy_text(const json::value& document, Steps shown) {
+std::string render_schema_copy(const json::value& document, Steps shown) {
     const auto& steps = list(document, "steps");
     const auto& left = list(document, "left");
     const bool dry_run = truth(document, "dry_run");
@@ -111,16 +107,6 @@ std::string schema_copy_text(const json::value& document, Steps shown) {
         out += "Not every node has the schema yet. A node that is down gets it when it returns.\n";
     if (!left.empty()) out += fmt::format("To do by hand:\n{}", lines(left, "  "));
     return out;
-}
-
-}  // namespace
-
-std::string render_schema_copy(const json::value& document) {
-    return schema_copy_text(document, Steps::all);
-}
-
-std::string render_schema_copy_briefly(const json::value& document) {
-    return schema_copy_text(document, Steps::refused);
 }
 
 bool has_missing_change(const json::value& schema_report) {

@@ -1,7 +1,6 @@
 #include "cli/render/standing.h"
 
 #include <algorithm>
-#include <array>
 #include <charconv>
 #include <chrono>
 #include <cmath>
@@ -18,9 +17,6 @@ namespace penumbra::cli {
 namespace json = boost::json;
 
 namespace {
-
-constexpr std::array<std::string_view, 5> kPhases = {"source_only", "shadow_async", "shadow_sync", "target_primary",
-                                                     "target_only"};
 
 /// Removes `word` and a number from the end of `text`, and returns that time as a date.
 std::string take_time(std::string_view& text, std::string_view word, std::int64_t per_second) {
@@ -47,10 +43,6 @@ std::string readable_cell(std::string_view cell, std::size_t width) {
 
 std::ptrdiff_t place_of(std::string_view phase) {
     return std::ranges::find(kPhases, phase) - kPhases.begin();
-}
-
-std::string_view phase_at(std::ptrdiff_t place) {
-    return kPhases.at(static_cast<std::size_t>(place));
 }
 
 std::string_view primary_of(std::string_view phase) {

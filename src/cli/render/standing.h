@@ -1,5 +1,6 @@
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -11,12 +12,13 @@
 /// What a migration's document means for a person.
 namespace penumbra::cli {
 
+inline constexpr std::array<std::string_view, 5> kPhases = {"source_only", "shadow_async", "shadow_sync",
+                                                            "target_primary", "target_only"};
+
 /// "source" or "target": the cluster that answers clients in a phase.
 std::string_view primary_of(std::string_view phase);
 /// Of a phase on the way from source_only (0) to target_only (4); 5 for what is none.
 std::ptrdiff_t place_of(std::string_view phase);
-/// The phase at a place.
-std::string_view phase_at(std::ptrdiff_t place);
 
 /// "43 %", "100 %", "failed", "-".
 std::string copied(const boost::json::value& migration);

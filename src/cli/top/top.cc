@@ -1,7 +1,6 @@
 #include "cli/top/top.h"
 
 #include <algorithm>
-#include <array>
 
 #include <fmt/format.h>
 
@@ -21,9 +20,6 @@ ENUM_NAMES(TopView::Sort, urgency, name, phase, pending, copy);
 namespace {
 
 using Lines = std::vector<TopLine>;
-
-constexpr std::array<std::string_view, 5> kPhases{"source_only", "shadow_async", "shadow_sync", "target_primary",
-                                                  "target_only"};
 
 /// `text` in exactly `width` places.
 std::string left(std::string_view text, std::size_t width) {

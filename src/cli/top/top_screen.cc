@@ -105,11 +105,8 @@ TopScreen::Event TopScreen::wait(Nanos at_most) {
     if (watched[1].revents) {
         signalfd_siginfo signal{};
         while (::read(signals_, &signal, sizeof(signal)) == sizeof(signal)) {
-            if (signal.ssi_signo == SIGWINCH) {
-                event.resized = true;
-            } else {
-                event.end = true;
-            }
+            // A change of size only ends the wait.
+            if (signal.ssi_signo != SIGWINCH) event.end = true;
         }
     }
     if (watched[0].revents) {

@@ -30,7 +30,6 @@ class TopScreen {
 
     struct Event {
         std::string typed;
-        bool resized = false;
         bool end = false;  ///< Ctrl-C, SIGTERM, or the terminal went away
     };
     /// Until something happens, or the time is up.
