@@ -7,6 +7,7 @@
 #include <boost/algorithm/string/split.hpp>
 #include <fmt/format.h>
 
+#include "app/commands/journal_command.h"
 #include "app/commands/replacement_check.h"
 #include "app/settings/addresses.h"
 #include "app/settings/admin_tokens.h"
@@ -169,8 +170,7 @@ Status check_settings(const Settings& settings) {
 
 int run_config(const cli::Surroundings& around, const std::vector<std::string>& args, std::ostream& out,
                std::ostream& err) {
-    const auto asks = [](const std::string& word) { return word == "--help" || word == "-h"; };
-    if (args.empty() || std::ranges::any_of(args, asks)) {
+    if (args.empty() || wants_help(args)) {
         (args.empty() ? err : out) << kHelp;
         return args.empty() ? 2 : 0;
     }

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "app/commands/journal_command.h"
 #include "app/settings/state_access.h"
 #include "base/plural.h"
 #include "control/store/state_recovery.h"
@@ -172,15 +173,11 @@ Result<std::string> run_move(const MoveSettings& settings) {
                        into_etcd ? fmt::format(" --data {}", settings.from()) : "");
 }
 
-bool asks_for_help(const std::vector<std::string>& args) {
-    return std::ranges::any_of(args, [](const auto& arg) { return arg == "--help" || arg == "-h"; });
-}
-
 template <class Flags>
 int run_state_verb(Result<std::string> (*run)(const Flags&), std::string_view help,
                    const std::vector<std::string>& args, std::ostream& out, std::ostream& err) {
     Flags settings;
-    if (asks_for_help(args)) {
+    if (wants_help(args)) {
         out << help << settings.registry.help();
         return 0;
     }
@@ -209,7 +206,7 @@ int run_state(const std::vector<std::string>& args, std::ostream& out, std::ostr
     if (args[0] == "restore") return run_state_verb(run_restore, kRestoreHelp, args, out, err);
     if (args[0] == "rebuild") return run_state_verb(run_rebuild, kRebuildHelp, args, out, err);
     if (args[0] == "move") return run_state_verb(run_move, kMoveHelp, args, out, err);
-    if (asks_for_help(args)) {
+    if (wants_help(args)) {
         out << kHelp;
         return 0;
     }
