@@ -123,7 +123,7 @@ std::string Codec<Share>::print(Share value) {
     return fmt::format("{}%", value.per_million / 1e4);
 }
 
-Result<bool> parse_bool(std::string_view text) {
+Result<bool> Codec<bool>::parse(std::string_view text) {
     const auto word = boost::to_lower_copy(std::string(text));
     if (word == "on" || word == "true" || word == "yes") return true;
     if (word == "off" || word == "false" || word == "no") return false;

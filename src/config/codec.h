@@ -51,12 +51,11 @@ std::string print_duration(std::chrono::nanoseconds duration);
 /// "64MiB", "1GB", "4096" (bytes).
 Result<Size> parse_size(std::string_view text);
 std::string print_size(Size size);
-Result<bool> parse_bool(std::string_view text);
 
 template <>
 struct Codec<bool> {
     static constexpr std::string_view kKind = "on|off";
-    static Result<bool> parse(std::string_view text) { return parse_bool(text); }
+    static Result<bool> parse(std::string_view text);
     static std::string print(bool value) { return value ? "on" : "off"; }
 };
 

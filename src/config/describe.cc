@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include <boost/algorithm/string/replace.hpp>
 #include <fmt/format.h>
 
 namespace penumbra::config {
@@ -14,14 +15,12 @@ namespace {
 
 /// As YAML reads it back.
 std::string quoted(const std::string& text) {
-    const bool plain = !text.empty() && text.find_first_of("#:{}[],&*!|>'\"%@` \t") == std::string::npos;
-    const bool address = text.find(": ") == std::string::npos && !text.empty() && text.back() != ':' &&
-                         text.find_first_of("#{}[]&*!|>'\"%@` \t") == std::string::npos;
+    // A colon or a comma may stay bare, as in a list of addresses.
+    const bool plain =
+        !text.empty() && text.back() != ':' && text.find_first_of("#{}[]&*!|>'\"%@` \t") == std::string::npos;
     const bool is_null = text == "~" || text == "null" || text == "Null" || text == "NULL";
-    if ((plain || address) && !is_null) return text;
-    std::string out = "'";
-    for (const char one : text) out += one == '\'' ? "''" : std::string(1, one);
-    return out + "'";
+    if (plain && !is_null) return text;
+    return "'" + boost::replace_all_copy(text, "'", "''") + "'";
 }
 
 std::string value_of(const AnySetting& setting) {
@@ -42,9 +41,7 @@ std::string wrapped_comment(std::string_view text) {
 
 /// In a cell of a table a bar would end it.
 std::string cell(std::string_view text) {
-    std::string out;
-    for (const char one : text) out += one == '|' ? "\\|" : std::string(1, one);
-    return out;
+    return boost::replace_all_copy(std::string(text), "|", "\\|");
 }
 
 std::string default_of(const AnySetting& setting) {

@@ -82,13 +82,6 @@ std::string Registry::nearest(std::string_view name) const {
     return nearest;
 }
 
-Status Registry::unknown(std::string_view where, std::string_view name) const {
-    const auto meant = nearest(name);
-    return fail(Errc::invalid_argument, fmt::format("{}unknown setting '{}'{}", where, name,
-                                                    meant.empty() ? "; `penumbra serve --help` lists them all"
-                                                                  : fmt::format("; did you mean '{}'?", meant)));
-}
-
 Registry::Named Registry::named_by(std::string_view name) const {
     if (auto* setting = find(name)) return {setting, false};
     constexpr std::string_view kFile = "-file";
@@ -130,7 +123,10 @@ Status Registry::read_yaml(std::string_view text, std::string_view file_name) {
         const auto at = [&](int column) { return fmt::format("{}:{}:{}", file_name, entry.line, column); };
         const auto named = named_by(entry.name);
         if (!named.setting) {
-            wrong(unknown(at(entry.name_column) + ": ", entry.name).error().what);
+            const auto meant = nearest(entry.name);
+            wrong(fmt::format(
+                "{}: unknown setting '{}'; {}", at(entry.name_column), entry.name,
+                meant.empty() ? "`penumbra serve --help` lists them all" : fmt::format("did you mean '{}'?", meant)));
             continue;
         }
         const auto [earlier, fresh] = seen.emplace(named.setting, entry.line);

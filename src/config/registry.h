@@ -102,7 +102,6 @@ class Registry {
     Named named_by(std::string_view name) const;
     Status read_environment();
     Status set(std::string_view name, std::string_view text, std::string origin);
-    Status unknown(std::string_view where, std::string_view name) const;
 
     std::string group_;
     std::vector<AnySetting*> all_;

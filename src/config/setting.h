@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <concepts>
 #include <optional>
 #include <string>
@@ -68,11 +69,7 @@ class Setting final : public AnySetting {
             if ((limits_.min && value < *limits_.min) || (limits_.max && value > *limits_.max))
                 return out_of_range(text);
         }
-        if (!limits_.choices.empty()) {
-            bool found = false;
-            for (const auto& choice : limits_.choices) found = found || choice == value;
-            if (!found) return out_of_range(text);
-        }
+        if (!limits_.choices.empty() && std::ranges::count(limits_.choices, value) == 0) return out_of_range(text);
         value_ = std::move(value);
         return ok();
     }
