@@ -73,16 +73,16 @@ Question from_first_to_last(const TableShape& shape, ElementTimes times, std::sp
 }
 
 /// `into`: the run's places in the answer.
-Task<Status> read_run(ShapePtr shape, Requester* from, ElementTimes times, std::span<const RowKey> run,
+Task<Status> read_run(ShapePtr shape, Requester* from, std::span<const RowKey> run,
                       std::optional<cql::Consistency> level, std::span<std::optional<RowImage>> into,
                       Density* density) {
-    const auto question = from_first_to_last(*shape, times, run);
+    const auto question = from_first_to_last(*shape, from->times(), run);
     auto left = static_cast<std::int32_t>(std::min(run.size() * kMostBetween, kMostRows));
     const auto name = shape->cql_name();
     auto rows = may_have_large_pages(from->session(), *shape) ? std::max(kFirstRows, from->page_rows(name)) : left;
     PageSize size(left, rows);
 
-    TableShape::Decoder decoder(shape, times, TableShape::Decoder::Rows::all);
+    TableShape::Decoder decoder(shape, from->times(), TableShape::Decoder::Rows::all);
     std::vector<RowItem> items;
     Bytes paging_state;
     bool is_all = false;
@@ -106,7 +106,7 @@ Task<Status> read_run(ShapePtr shape, Requester* from, ElementTimes times, std::
             into[i] = std::move(found->image);
             next = std::next(found);
         } else if (!is_all) {
-            alone.push_back(read_alone(shape, from, times, &run[i], level, &into[i]));
+            alone.push_back(read_alone(shape, from, &run[i], level, &into[i]));
         }
     }
     AWAIT_OK(all_succeed(std::move(alone)));
@@ -115,23 +115,23 @@ Task<Status> read_run(ShapePtr shape, Requester* from, ElementTimes times, std::
 
 }  // namespace
 
-Task<Status> read_alone(ShapePtr shape, Requester* from, ElementTimes times, const RowKey* key,
-                        std::optional<cql::Consistency> level, std::optional<RowImage>* into) {
-    auto read = co_await read_row(std::move(shape), from, times, *key, level);
+Task<Status> read_alone(ShapePtr shape, Requester* from, const RowKey* key, std::optional<cql::Consistency> level,
+                        std::optional<RowImage>* into) {
+    auto read = co_await read_row(std::move(shape), from, *key, level);
     if (!read) co_return fail(std::move(read.error()));
     *into = std::move(read.value());
     co_return ok();
 }
 
-Task<Result<Images>> read_neighbours(ShapePtr shape, Requester* from, ElementTimes times, std::vector<RowKey> keys,
+Task<Result<Images>> read_neighbours(ShapePtr shape, Requester* from, std::vector<RowKey> keys,
                                      std::optional<cql::Consistency> level, Density* density) {
     Images images(keys.size());
     std::vector<Task<Status>> tasks;
     for (std::size_t begin = 0; begin < keys.size();) {
         const auto rest = std::span(keys).subspan(begin);
         const auto length = run_length(*shape, rest, density);
-        tasks.push_back(length == 1 ? read_alone(shape, from, times, &keys[begin], level, &images[begin])
-                                    : read_run(shape, from, times, rest.first(length), level,
+        tasks.push_back(length == 1 ? read_alone(shape, from, &keys[begin], level, &images[begin])
+                                    : read_run(shape, from, rest.first(length), level,
                                                std::span(images).subspan(begin, length), density));
         begin += length;
     }

@@ -9,8 +9,8 @@
 namespace penumbra::sync {
 
 /// read_row() for all_succeed().
-Task<Status> read_alone(ShapePtr shape, Requester* from, ElementTimes times, const RowKey* key,
-                        std::optional<cql::Consistency> level, std::optional<RowImage>* into);
+Task<Status> read_alone(ShapePtr shape, Requester* from, const RowKey* key, std::optional<cql::Consistency> level,
+                        std::optional<RowImage>* into);
 
 /// Whether the wanted rows of a table are most of its rows.
 enum class Density : std::uint8_t { dense, sparse };
@@ -21,7 +21,7 @@ enum class Density : std::uint8_t { dense, sparse };
 ///
 /// With a `density`, one request also reads rows of several partitions. The first that finds too many other rows sets
 /// it to `sparse`, and later calls read each row by its key.
-Task<Result<std::vector<std::optional<RowImage>>>> read_neighbours(ShapePtr shape, Requester* from, ElementTimes times,
+Task<Result<std::vector<std::optional<RowImage>>>> read_neighbours(ShapePtr shape, Requester* from,
                                                                    std::vector<RowKey> keys,
                                                                    std::optional<cql::Consistency> level = {},
                                                                    Density* density = nullptr);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <charconv>
 #include <initializer_list>
 
 #include <fmt/format.h>
@@ -68,6 +69,17 @@ Task<std::optional<cql::Consistency>> level_of_all_nodes(GuardedSession session,
 
 std::int64_t wall_seconds() {
     return Shard::here().clock().wall_micros() / 1'000'000;
+}
+
+int major_release(const GuardedSession& session) {
+    const auto text = session.release_version();
+    int major = 0;
+    std::from_chars(text.data(), text.data() + text.size(), major);
+    return major;
+}
+
+ElementTimes element_times(const GuardedSession& session) {
+    return !session.is_scylla() && major_release(session) >= 5 ? ElementTimes::shown : ElementTimes::hidden;
 }
 
 bool is_refused_login(const Error& error) {

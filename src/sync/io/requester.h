@@ -16,6 +16,7 @@
 #include "sync/io/options.h"
 #include "sync/rows/report.h"
 #include "sync/rows/row_writes.h"
+#include "sync/rows/table_shape.h"
 
 namespace penumbra::sync {
 
@@ -47,6 +48,12 @@ Task<Status> all_succeed(std::vector<Task<Status>> tasks);
 
 /// The time that TTLs count from.
 std::int64_t wall_seconds();
+
+/// The major release of the oldest node.
+int major_release(const GuardedSession& session);
+/// Cassandra shows times inside collections from 5.0 on. `release_version` is that of the oldest node, so all of them
+/// do.
+ElementTimes element_times(const GuardedSession& session);
 
 /// Reads of copy, verify and resync from one cluster, with deadlines and growing pauses. It cannot write: see
 /// RowWriter. Lives on the shard of its session.
@@ -87,6 +94,8 @@ class Requester {
     void read_in(std::string datacenter) { datacenter_ = std::move(datacenter); }
 
     const GuardedSession& session() const { return session_; }
+    /// As the cluster was when this object was made.
+    ElementTimes times() const { return times_; }
     Report& report() { return report_; }
     /// How many rows of that table went into the last page: where another page of it begins.
     std::int32_t& page_rows(const std::string& table) { return page_rows_[table]; }
@@ -123,6 +132,7 @@ class Requester {
     /// Charges the budgets, and fails a read that outlasted its hold.
     Result<cql::Rows> received(Result<cql::Rows> rows);
 
+    const ElementTimes times_ = element_times(session_);
     AllReplicas* all_ = nullptr;
     bool requires_all_ = false;
     std::string datacenter_;

@@ -1,7 +1,6 @@
 #include "sync/io/row_stream.h"
 
 #include <algorithm>
-#include <charconv>
 #include <iterator>
 #include <utility>
 
@@ -16,14 +15,6 @@ namespace penumbra::sync {
 
 namespace {
 
-/// The major release of the oldest node.
-int version_of(const GuardedSession& session) {
-    const auto text = session.release_version();
-    int major = 0;
-    std::from_chars(text.data(), text.data() + text.size(), major);
-    return major;
-}
-
 /// Times that one row is not answered in time while others are, before it is looked for in smaller pieces.
 constexpr int kPatience = 3;
 /// Texts can be divided for ever: a run of tombstones under one value of several clustering columns, say.
@@ -37,7 +28,7 @@ const Error kStaticsBehindTombstones(
 
 /// All replicas agree on a partition key, so a stale one cannot hide a row from this filter.
 bool can_filter(const GuardedSession& session, const TableShape& shape) {
-    if (!shape.has_tenant_filter() || session.is_scylla() || version_of(session) < 4) return false;
+    if (!shape.has_tenant_filter() || session.is_scylla() || major_release(session) < 4) return false;
     // The server would read an index in place of the table, and an index can lack rows.
     const auto schema = session.schema();
     const auto* table = schema ? schema->table(shape.table().keyspace, shape.table().name) : nullptr;
@@ -55,10 +46,6 @@ std::string_view scan_suffix(const GuardedSession& session) {
     return session.is_scylla() ? " BYPASS CACHE" : "";
 }
 
-ElementTimes element_times(const GuardedSession& session) {
-    return !session.is_scylla() && version_of(session) >= 5 ? ElementTimes::shown : ElementTimes::hidden;
-}
-
 // ---- what is asked
 
 RowStream::Piece RowStream::piece(const Piece* parent, TokenRange tokens, Bytes partition,
@@ -67,16 +54,16 @@ RowStream::Piece RowStream::piece(const Piece* parent, TokenRange tokens, Bytes 
     piece.tokens = tokens;
     piece.partition = std::move(partition);
     piece.slice = std::move(slice);
-    piece.decoder = parent ? parent->decoder : std::make_shared<TableShape::Decoder>(shape_, times_);
+    piece.decoder = parent ? parent->decoder : std::make_shared<TableShape::Decoder>(shape_, from_->times());
     piece.statics_came = parent && parent->statics_came;
     if (!piece.partition.empty()) {
-        piece.text = shape_->select_partition(times_) + piece.slice.conditions(*shape_);
+        piece.text = shape_->select_partition(from_->times()) + piece.slice.conditions(*shape_);
         piece.values = shape_->key_values(piece.partition, {});
     } else {
         const bool filters = filters_on_server_ && piece.slice.is_whole();
         auto suffix = filters ? shape_->tenant_filter(tokens) : piece.slice.conditions(*shape_);
         if (filters || !piece.slice.is_whole()) suffix += " ALLOW FILTERING";
-        piece.text = shape_->select_range(tokens, times_, suffix + std::string(scan_suffix(from_->session())));
+        piece.text = shape_->select_range(tokens, from_->times(), suffix + std::string(scan_suffix(from_->session())));
         piece.values = shape_->range_values(tokens);
         if (filters) piece.values.emplace_back(shape_->only_tenant());
     }
@@ -91,26 +78,24 @@ bool RowStream::may_meet_large_rows(const Piece& piece) const {
            !has_small_partitions_.value_or(false) && may_have_large_pages(from_->session(), *shape_);
 }
 
-RowStream RowStream::over_range(ShapePtr shape, Requester& from, ElementTimes times, const TokenRange& range,
-                                std::int32_t page_size, Filter filter) {
-    RowStream stream(std::move(shape), from, times, page_size);
+RowStream RowStream::over_range(ShapePtr shape, Requester& from, const TokenRange& range, std::int32_t page_size,
+                                Filter filter) {
+    RowStream stream(std::move(shape), from, page_size);
     stream.range_ = range;
     stream.filters_on_server_ = filter == Filter::on_server && can_filter(from.session(), *stream.shape_);
     stream.pieces_.push_back(stream.piece(nullptr, range, {}, {}));
     return stream;
 }
 
-RowStream RowStream::over_partition(ShapePtr shape, Requester& from, ElementTimes times, Bytes partition,
-                                    std::int32_t page_size) {
-    RowStream stream(std::move(shape), from, times, page_size);
+RowStream RowStream::over_partition(ShapePtr shape, Requester& from, Bytes partition, std::int32_t page_size) {
+    RowStream stream(std::move(shape), from, page_size);
     const auto tokens = TokenRange::of(cql::murmur3_token(partition));
     stream.pieces_.push_back(stream.piece(nullptr, tokens, std::move(partition), {}));
     return stream;
 }
 
-RowStream RowStream::behind_row(ShapePtr shape, Requester& from, ElementTimes times, const RowKey& last,
-                                std::int32_t page_size) {
-    RowStream stream(std::move(shape), from, times, page_size);
+RowStream RowStream::behind_row(ShapePtr shape, Requester& from, const RowKey& last, std::int32_t page_size) {
+    RowStream stream(std::move(shape), from, page_size);
     for (auto& slice : ClusteringSlice().behind(*stream.shape_, last.clustering)) {
         stream.pieces_.push_back(stream.piece(nullptr, TokenRange::of(last.token), last.partition, std::move(slice)));
         stream.pieces_.back().statics_came = true;
@@ -118,16 +103,16 @@ RowStream RowStream::behind_row(ShapePtr shape, Requester& from, ElementTimes ti
     return stream;
 }
 
-RowStream RowStream::over_row(ShapePtr shape, Requester& from, ElementTimes times, const RowKey& key) {
+RowStream RowStream::over_row(ShapePtr shape, Requester& from, const RowKey& key) {
     using enum TableShape::Decoder::Rows;
-    RowStream stream(shape, from, times, 0);
+    RowStream stream(shape, from, 0);
     stream.is_one_row_ = true;
     Piece piece;
     piece.tokens = TokenRange::of(key.token);
     piece.partition = key.partition;
-    piece.text = shape->select_row(key.is_static, times);
+    piece.text = shape->select_row(key.is_static, from.times());
     piece.values = shape->key_values(key.partition, key.clustering);
-    piece.decoder = std::make_shared<TableShape::Decoder>(shape, times, key.is_static ? statics : of_scope);
+    piece.decoder = std::make_shared<TableShape::Decoder>(shape, from.times(), key.is_static ? statics : of_scope);
     stream.pieces_.push_back(std::move(piece));
     return stream;
 }
@@ -161,7 +146,8 @@ bool RowStream::needs_page() {
 Task<Status> RowStream::read_page(std::int32_t max_rows) {
     // A short range is not worth the question, and Cassandra 3 has no answer.
     const auto is_long = std::cmp_greater(std::min(size_.rows(), max_rows), capacities().scan_rows_per_partition);
-    if (!has_small_partitions_ && is_long && may_meet_large_rows(pieces_.front()) && version_of(from_->session()) >= 4)
+    if (!has_small_partitions_ && is_long && may_meet_large_rows(pieces_.front()) &&
+        major_release(from_->session()) >= 4)
         has_small_partitions_ = co_await has_small_partitions(from_, shape_, range_);
     const auto is_careful = may_meet_large_rows(pieces_.front());
     const auto at_once = is_careful ? static_cast<std::int32_t>(capacities().scan_rows_per_partition) : max_rows;
@@ -277,14 +263,14 @@ bool RowStream::has_hole_at(cql::Token token) const {
     return std::ranges::any_of(holes_, [&](const Hole& hole) { return hole.tokens.contains(token); });
 }
 
-Task<Result<std::optional<RowImage>>> read_row(ShapePtr shape, Requester* from, ElementTimes times, RowKey key,
+Task<Result<std::optional<RowImage>>> read_row(ShapePtr shape, Requester* from, RowKey key,
                                                std::optional<cql::Consistency> level) {
-    auto text = shape->select_row(key.is_static, times);
+    auto text = shape->select_row(key.is_static, from->times());
     auto values = shape->key_values(key.partition, key.clustering);
     auto read = co_await from->read(std::move(text), std::move(values), {}, 0, level);
     if (!read) co_return fail(std::move(read.error()).in("reading a row of " + shape->cql_name()));
     std::vector<RowItem> items;
-    TableShape::Decoder decoder(shape, times, TableShape::Decoder::Rows::all);
+    TableShape::Decoder decoder(shape, from->times(), TableShape::Decoder::Rows::all);
     CO_TRY(decoder.page(read.value(), wall_seconds(), items));
     std::optional<RowImage> found;
     for (auto& item : items) {

@@ -27,15 +27,13 @@ class RowStream {
   public:
     /// Where the rows of other tenants are dropped. The stream drops them itself if the server cannot, or refuses.
     enum class Filter : std::uint8_t { here, on_server };
-    static RowStream over_range(ShapePtr shape, Requester& from, ElementTimes times, const TokenRange& range,
-                                std::int32_t page_size, Filter filter = Filter::here);
-    static RowStream over_partition(ShapePtr shape, Requester& from, ElementTimes times, Bytes partition,
-                                    std::int32_t page_size);
+    static RowStream over_range(ShapePtr shape, Requester& from, const TokenRange& range, std::int32_t page_size,
+                                Filter filter = Filter::here);
+    static RowStream over_partition(ShapePtr shape, Requester& from, Bytes partition, std::int32_t page_size);
     /// The rest of the row's partition, without its static columns.
-    static RowStream behind_row(ShapePtr shape, Requester& from, ElementTimes times, const RowKey& last,
-                                std::int32_t page_size);
+    static RowStream behind_row(ShapePtr shape, Requester& from, const RowKey& last, std::int32_t page_size);
     /// Of one row, or of the statics of a partition. It has no smaller pieces.
-    static RowStream over_row(ShapePtr shape, Requester& from, ElementTimes times, const RowKey& key);
+    static RowStream over_row(ShapePtr shape, Requester& from, const RowKey& key);
 
     /// Reads on when everything was taken; false at the end. Pages may be empty and not the last: only the paging state
     /// tells.
@@ -84,8 +82,8 @@ class RowStream {
         int depth = 0;
     };
 
-    RowStream(ShapePtr shape, Requester& from, ElementTimes times, std::int32_t page_size)
-        : shape_(std::move(shape)), from_(&from), times_(times), size_(page_size, from.page_rows(shape_->cql_name())) {}
+    RowStream(ShapePtr shape, Requester& from, std::int32_t page_size)
+        : shape_(std::move(shape)), from_(&from), size_(page_size, from.page_rows(shape_->cql_name())) {}
     Piece piece(const Piece* parent, TokenRange tokens, Bytes partition, ClusteringSlice slice) const;
     bool may_meet_large_rows(const Piece& piece) const;
     /// What is left of the first piece.
@@ -99,7 +97,6 @@ class RowStream {
 
     ShapePtr shape_;
     Requester* from_;
-    ElementTimes times_;
     PageSize size_;
     std::size_t page_bytes_ = 0;
     bool is_one_row_ = false;
@@ -114,7 +111,7 @@ class RowStream {
 };
 
 /// One row as it is now; nothing when the cluster has none. `level`: if not as the run reads.
-Task<Result<std::optional<RowImage>>> read_row(ShapePtr shape, Requester* from, ElementTimes times, RowKey key,
+Task<Result<std::optional<RowImage>>> read_row(ShapePtr shape, Requester* from, RowKey key,
                                                std::optional<cql::Consistency> level = {});
 
 /// Whether this cluster can drop the other tenants' partitions from a range read.
@@ -125,9 +122,5 @@ bool may_have_large_pages(const GuardedSession& session, const TableShape& shape
 
 /// A scan must not wash a ScyllaDB node's cache; Cassandra knows no such words.
 std::string_view scan_suffix(const GuardedSession& session);
-
-/// Cassandra shows times inside collections from 5.0 on. `release_version` is that of the oldest node, so all of them
-/// do.
-ElementTimes element_times(const GuardedSession& session);
 
 }  // namespace penumbra::sync

@@ -14,9 +14,7 @@ Work::Work(Pair p, WorkOptions o, StopSignal& s)
       options(std::move(o)),
       stop(s),
       from(pair.from, pair.primary, options, stop, report),
-      to(pair.to, WritePurpose::repair(pair.scope_id, routing::other(pair.primary)), options, stop, report),
-      from_times(element_times(pair.from)),
-      to_times(element_times(pair.to)) {
+      to(pair.to, WritePurpose::repair(pair.scope_id, routing::other(pair.primary)), options, stop, report) {
     from.ask(options.all_replicas);
     if (options.needs_shadow_replicas) to.require_all();
 }

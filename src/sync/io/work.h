@@ -25,7 +25,7 @@ class Work {
     Report report;
     Requester from;  ///< reads the primary
     RowWriter to;    ///< reads and repairs the shadow
-    ElementTimes from_times, to_times;
+    Requester& on(routing::Side side) { return side == pair.primary ? from : to; }
     /// How long a job may still wait, in all, to see whether rows that are their key alone end.
     Nanos patience_for_ends = Seconds(60);
     bool knows_counter_shards = true;  ///< until a server refuses the text: see plan_counter_shards()

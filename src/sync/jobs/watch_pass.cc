@@ -277,9 +277,7 @@ Task<Status> WatchPass::read_removed(ShapePtr shape, Work* work, routing::Side o
         read_later(key);
         return true;
     });
-    const bool is_on_shadow = on != work->pair.primary;
-    auto* const copy = is_on_shadow ? &work->to : &work->from;
-    const auto times = is_on_shadow ? work->to_times : work->from_times;
+    auto* const copy = &work->on(on);
     // The cells that stay may be large, so a batch is read in parts of about a megabyte.
     constexpr std::int32_t kFirstPart = 16;
     PageSize size(kKeysPerBatch, kFirstPart);
@@ -288,7 +286,7 @@ Task<Status> WatchPass::read_removed(ShapePtr shape, Work* work, routing::Side o
         const auto end = next + std::min<std::ptrdiff_t>(size.rows(), keys.end() - next);
         const std::vector<RowKey> part(next, end);
         co_await copy->reserve(part.size());
-        const auto read = co_await read_neighbours(shape, copy, times, part, std::nullopt, &density_);
+        const auto read = co_await read_neighbours(shape, copy, part, std::nullopt, &density_);
         copy->release(part.size());
         if (!read) {
             if (classify(read.error()) == Failure::passing) {
@@ -411,17 +409,13 @@ Task<Status> WatchPass::run_batch(Step step, ShapePtr shape, routing::ScopeId id
 }
 
 Task<Status> WatchPass::check(ShapePtr shape, Work* work, routing::Side on, std::vector<RowKey> keys) {
-    const bool is_on_shadow = on != work->pair.primary;
-    auto* const original = is_on_shadow ? &work->from : &work->to;
-    auto* const copy = is_on_shadow ? &work->to : &work->from;
-    const auto original_times = is_on_shadow ? work->from_times : work->to_times;
-    const auto copy_times = is_on_shadow ? work->to_times : work->from_times;
+    auto* const original = &work->on(routing::other(on));
     const auto id = work->pair.scope_id;
 
     // A retry may end the rejection while these rows are read.
     const bool had_rejected = has_rejected(id, on) && !INJECT("sync.take_retried_delete_for_expiry");
     co_await original->reserve(keys.size());
-    auto reading = read_neighbours(shape, original, original_times, keys, std::nullopt, &density_);
+    auto reading = read_neighbours(shape, original, keys, std::nullopt, &density_);
     auto read = co_await std::move(reading);
     original->release(keys.size());
     CO_TRY(const auto originals, std::move(read));
@@ -433,7 +427,7 @@ Task<Status> WatchPass::check(ShapePtr shape, Work* work, routing::Side on, std:
 
     // The idle budget limits the search. A row ends only once.
     std::erase(work->options.budgets, options_.budget);
-    AWAIT_VALUE(const auto copies, read_neighbours(shape, copy, copy_times, absent, std::nullopt, &density_));
+    AWAIT_VALUE(const auto copies, read_neighbours(shape, &work->on(on), absent, std::nullopt, &density_));
     std::vector<RowKey> expired, gone;
     for (std::size_t i = 0; i < absent.size(); ++i) {
         if (copies[i] && !is_key_only(absent[i], *copies[i])) continue;

@@ -101,7 +101,7 @@ Task<Status> CellRepair::save_for_undo(ShapePtr shape, Suspects suspects) {
     const auto shadow = routing::other(work_.pair.primary);
     const bool is_copy = work_.options.copied_side.value_or(routing::Side::target) == shadow;
     std::optional<std::int64_t> guessed_until;
-    if (is_copy && work_.from_times == ElementTimes::hidden && !INJECT("sync.save_guessed_timestamp"))
+    if (is_copy && work_.from.times() == ElementTimes::hidden && !INJECT("sync.save_guessed_timestamp"))
         guessed_until = work_.pair.unknown_timestamp;
     std::vector<UndoEntry> entries;
     for (auto& suspect : *suspects) {

@@ -96,7 +96,7 @@ Result<ExpirySource> infer_expiries(const Work& work, const TableShape& shape, s
 }  // namespace
 
 Task<Result<ExpirySource>> find_element_expiries(Work* work, ShapePtr shape, std::vector<RowRef> rows) {
-    if (work->from_times == ElementTimes::shown || shape->table().is_counter) co_return ExpirySource::server;
+    if (work->from.times() == ElementTimes::shown || shape->table().is_counter) co_return ExpirySource::server;
     std::erase_if(rows, [](const RowRef& row) {
         return row.image->wholes.empty() && std::ranges::none_of(row.image->cells, &CellImage::is_element);
     });
@@ -126,7 +126,7 @@ bool may_have_element_ttls(const Observations& observations, const cql::Table& t
 }
 
 void note_preloaded_elements(const Work& work, const cql::Table& table) {
-    const bool shows_times = work.from_times == ElementTimes::shown && work.to_times == ElementTimes::shown;
+    const bool shows_times = work.from.times() == ElementTimes::shown && work.to.times() == ElementTimes::shown;
     if (!work.options.is_preloaded || shows_times) return;
     if (std::ranges::any_of(table.columns, [](const auto& column) { return column.type->is_multi_cell(); }))
         note_missing_ttls(work, table, false);

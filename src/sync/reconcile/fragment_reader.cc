@@ -211,8 +211,7 @@ Task<Status> FragmentReader::date(std::span<const RowRef> rows, std::vector<RowR
     for (const auto& one : all) keys.push_back(*one.row.key);
     auto density = Density::dense;
     // The fragments print values as ambiguous text. A second read shows instead which elements have changed meanwhile.
-    AWAIT_VALUE(const auto later,
-                read_neighbours(shape_, &work_.from, ElementTimes::hidden, std::move(keys), std::nullopt, &density));
+    AWAIT_VALUE(const auto later, read_neighbours(shape_, &work_.from, std::move(keys), std::nullopt, &density));
     const RowImage gone;
     for (std::size_t i = 0; i < all.size(); ++i) {
         const bool is_dated = (all[i].has_quorum() || !later[i]) && date_row(all[i], later[i] ? *later[i] : gone);

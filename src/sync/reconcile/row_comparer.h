@@ -88,9 +88,8 @@ class RowComparer {
     bool is_newer(const TableShape& shape, const Suspect& suspect, const CellDifference& difference) const;
     /// The consistency for rows of this table, if it is not the work's.
     std::optional<cql::Consistency> level_of(const TableShape& shape) const;
-    Task<Status> read_one(ShapePtr shape, Requester* side, ElementTimes times, const RowKey* key,
-                          std::optional<RowImage>* into);
-    Task<Status> read_together(ShapePtr shape, Suspects suspects, Requester* side, ElementTimes times,
+    Task<Status> read_one(ShapePtr shape, Requester* side, const RowKey* key, std::optional<RowImage>* into);
+    Task<Status> read_together(ShapePtr shape, Suspects suspects, Requester* side,
                                std::optional<RowImage> Suspect::* into);
 };
 

@@ -146,8 +146,7 @@ Task<Result<std::vector<RowKey>>> RowMarkers::missing(ShapePtr shape, std::vecto
     for (std::size_t begin = 0; begin < keys.size(); begin += work_.options.writes_in_flight) {
         const auto count = std::min(work_.options.writes_in_flight, keys.size() - begin);
         std::vector<Task<Result<std::optional<RowImage>>>> reads;
-        for (std::size_t i = begin; i < begin + count; ++i)
-            reads.push_back(read_row(shape, &work_.to, work_.to_times, keys[i]));
+        for (std::size_t i = begin; i < begin + count; ++i) reads.push_back(read_row(shape, &work_.to, keys[i]));
         auto rows = co_await when_all(std::move(reads));
         for (std::size_t i = 0; i < count; ++i) {
             CO_TRY(const auto row, std::move(rows[i]));
@@ -217,7 +216,7 @@ Task<Status> RowMarkers::fill_gaps(ShapePtr shape, const std::vector<RowItem>* r
 }
 
 Task<Status> RowMarkers::fill_gap(ShapePtr shape, const RowKey* key, const CellImage* earliest) {
-    AWAIT_VALUE(const auto shadow, read_row(shape, &work_.to, work_.to_times, *key));
+    AWAIT_VALUE(const auto shadow, read_row(shape, &work_.to, *key));
     // A marker with a TTL must not replace one that the shadow may have without.
     if (shadow && (shadow->newest() >= earliest->written || earliest->expires != 0)) co_return ok();
     const WriteTimes times{work_.wall_seconds(), work_.pair.unknown_timestamp};
@@ -318,18 +317,15 @@ Task<Status> RowMarkers::await_writes(ShapePtr shape, std::vector<RowKey>* keys,
 }
 
 Task<Status> RowMarkers::confirm_absence(ShapePtr shape, std::vector<RowKey>* keys, Ends* ends) {
-    auto* const other = is_on_primary() ? &work_.to : &work_.from;
-    const auto times = is_on_primary() ? work_.to_times : work_.from_times;
-    AWAIT_VALUE(const auto rows, read_neighbours(shape, other, times, *keys, std::nullopt, &density_));
+    AWAIT_VALUE(const auto rows,
+                read_neighbours(shape, &work_.on(routing::other(on_)), *keys, std::nullopt, &density_));
     move_keys(*keys, ends->changed, [&](std::size_t i, const RowKey&) { return rows[i].has_value(); });
     co_return ok();
 }
 
 /// A client's DELETE reaches the clusters one after the other. That is no expiry.
 Task<Status> RowMarkers::confirm_presence(ShapePtr shape, std::vector<RowKey>* keys, Ends* ends) {
-    auto* const own = is_on_primary() ? &work_.from : &work_.to;
-    const auto times = is_on_primary() ? work_.from_times : work_.to_times;
-    AWAIT_VALUE(const auto rows, read_neighbours(shape, own, times, *keys, std::nullopt, &density_));
+    AWAIT_VALUE(const auto rows, read_neighbours(shape, &work_.on(on_), *keys, std::nullopt, &density_));
     move_keys(*keys, ends->changed, [&](std::size_t i, const RowKey&) { return !is_bare(rows[i]); });
     co_return ok();
 }
@@ -353,8 +349,7 @@ Task<Result<std::optional<WritePurpose>>> RowMarkers::authorize(ShapePtr shape, 
         // A deletion for the shadow can remove a client's marker, so it must not reach a cluster that has taken over.
         if (is_on_primary() || INJECT("sync.expire_on_new_primary")) purpose = expiry;
     }
-    const RowWriter writer(is_on_primary() ? work_.pair.from : work_.pair.to, *purpose, work_.options, work_.stop,
-                           work_.report);
+    const RowWriter writer(work_.on(on_).session(), *purpose, work_.options, work_.stop, work_.report);
     move_keys(*keys, ends->waiting, [&](std::size_t, const RowKey& key) {
         const bool is_trusted = work_.options.evidence.losses->is_checked(work_.pair.primary, shape->table().keyspace,
                                                                           TokenRange::of(key.token)) &&
@@ -369,8 +364,7 @@ Task<Result<std::optional<WritePurpose>>> RowMarkers::authorize(ShapePtr shape, 
 
 Task<Status> RowMarkers::delete_at(ShapePtr shape, WritePurpose purpose, std::size_t attempt, std::vector<RowKey>* keys,
                                    Ends* ends) {
-    RowWriter writer(is_on_primary() ? work_.pair.from : work_.pair.to, purpose, work_.options, work_.stop,
-                     work_.report);
+    RowWriter writer(work_.on(on_).session(), purpose, work_.options, work_.stop, work_.report);
     if (is_on_primary()) writer.ask(work_.options.all_replicas);
     auto writes = std::make_shared<std::vector<KeyedWrite>>();
     for (const auto& key : *keys) {
@@ -380,8 +374,7 @@ Task<Status> RowMarkers::delete_at(ShapePtr shape, WritePurpose purpose, std::si
     }
     const auto refused_before = work_.report.refused;
     AWAIT_OK(writer.write_all(std::move(writes), RowWriter::Together::yes));
-    const auto times = is_on_primary() ? work_.from_times : work_.to_times;
-    AWAIT_VALUE(const auto rows, read_neighbours(shape, &writer, times, *keys, std::nullopt, &density_));
+    AWAIT_VALUE(const auto rows, read_neighbours(shape, &writer, *keys, std::nullopt, &density_));
     auto deleted = std::exchange(*keys, {});
     for (std::size_t i = 0; i < deleted.size(); ++i)
         (!rows[i] ? ends->ended : is_bare(rows[i]) ? *keys : ends->changed).push_back(std::move(deleted[i]));
@@ -409,13 +402,13 @@ Task<Status> RowMarkers::save_for_undo(ShapePtr shape, const std::vector<RowKey>
 Task<Result<bool>> RowMarkers::other_remembers(ShapePtr shape) {
     const std::pair name(on_, shape->cql_name());
     if (const auto known = remembers_.find(name); known != remembers_.end()) co_return known->second;
-    AWAIT_VALUE(const auto other, truncated_at(is_on_primary() ? &work_.to : &work_.from, shape));
+    AWAIT_VALUE(const auto other, truncated_at(&work_.on(routing::other(on_)), shape));
     const auto& pair = work_.pair;
     const auto since =
         std::max(pair.unknown_timestamp, INJECT("sync.mind_verified_truncate") ? 0 : pair.all_read_since);
     bool remembers = !other || *other < since / 1000;
     if (!remembers) {
-        AWAIT_VALUE(const auto own, truncated_at(is_on_primary() ? &work_.from : &work_.to, shape));
+        AWAIT_VALUE(const auto own, truncated_at(&work_.on(on_), shape));
         remembers = own && *own > *other - kOneTruncate;
     }
     remembers_[name] = remembers;

@@ -21,20 +21,20 @@ SplitProgress::Position SplitProgress::position() const {
     return position_;
 }
 
-SplitReader SplitRun::open(Requester& cluster, ElementTimes times) const {
+SplitReader SplitRun::open(Requester& cluster) const {
     const auto page_size = work.options.page_size;
     std::deque<RowStream> streams;
     if (split.row) {
-        streams.push_back(RowStream::over_row(split.shape, cluster, times, *split.row));
+        streams.push_back(RowStream::over_row(split.shape, cluster, *split.row));
     } else if (split.partitions.empty()) {
         const auto filter = split.method == ReadMethod::filter ? RowStream::Filter::on_server : RowStream::Filter::here;
-        streams.push_back(RowStream::over_range(split.shape, cluster, times, split.range, page_size, filter));
+        streams.push_back(RowStream::over_range(split.shape, cluster, split.range, page_size, filter));
     }
     for (const auto& partition : split.partitions) {
         const auto last = std::ranges::find(split.last_rows, partition.key, &RowKey::partition);
         streams.push_back(last == split.last_rows.end()
-                              ? RowStream::over_partition(split.shape, cluster, times, partition.key, page_size)
-                              : RowStream::behind_row(split.shape, cluster, times, *last, page_size));
+                              ? RowStream::over_partition(split.shape, cluster, partition.key, page_size)
+                              : RowStream::behind_row(split.shape, cluster, *last, page_size));
     }
     SplitReader reader(cluster, std::move(streams));
     if (progress_ == nullptr) reader.hurry();

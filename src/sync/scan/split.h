@@ -60,8 +60,8 @@ class SplitRun {
     SplitRun(Work& run_work, const Split& run_split, SplitProgress* progress = nullptr)
         : work(run_work), split(run_split), progress_(progress) {}
 
-    SplitReader read_primary() const { return open(work.from, work.from_times); }
-    SplitReader read_shadow() const { return open(work.to, work.to_times); }
+    SplitReader read_primary() const { return open(work.from); }
+    SplitReader read_shadow() const { return open(work.to); }
 
     void count(std::uint64_t rows);
     /// All rows up to `last` are handled. The checkpoint advances if the report has nothing left to do.
@@ -74,7 +74,7 @@ class SplitRun {
     std::vector<Work::Unread> unread;
 
   private:
-    SplitReader open(Requester& cluster, ElementTimes times) const;
+    SplitReader open(Requester& cluster) const;
 
     SplitProgress* progress_;
 };

@@ -22,7 +22,7 @@ class NeighboursTest : public testing::OnFakeTable {
         using Images = std::vector<std::optional<RowImage>>;
         auto from = requester();
         const auto read = loop.run<Result<Images>>(
-            [&] { return read_neighbours(testing::FakeTable::shape(), &from, ElementTimes::hidden, std::move(keys)); });
+            [&] { return read_neighbours(testing::FakeTable::shape(), &from, std::move(keys)); });
         EXPECT_TRUE(read) << read.error().what;
         std::vector<std::size_t> out;
         for (const auto& image : read.value()) out.push_back(image ? image->cells.at(0).value.size() : 0);

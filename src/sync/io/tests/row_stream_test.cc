@@ -36,9 +36,8 @@ class RowStreamTest : public testing::OnFakeTable {
         auto from = requester();
         std::vector<RowItem> rows;
         const auto done = loop.run<Status>([&] {
-            stream.emplace(partition ? RowStream::over_partition(shape, from, ElementTimes::hidden,
-                                                                 cql::encode_int(*partition), 500)
-                                     : RowStream::over_range(shape, from, ElementTimes::hidden, {}, 500));
+            stream.emplace(partition ? RowStream::over_partition(shape, from, cql::encode_int(*partition), 500)
+                                     : RowStream::over_range(shape, from, {}, 500));
             return read_all(&*stream, &rows);
         });
         EXPECT_TRUE(done) << done.error().what;
