@@ -106,7 +106,7 @@ Task<Status> read_run(ShapePtr shape, Requester* from, std::span<const RowKey> r
             into[i] = std::move(found->image);
             next = std::next(found);
         } else if (!is_all) {
-            alone.push_back(read_alone(shape, from, &run[i], level, &into[i]));
+            alone.push_back(read_row(shape, from, &run[i], &into[i], level));
         }
     }
     AWAIT_OK(all_succeed(std::move(alone)));
@@ -115,14 +115,6 @@ Task<Status> read_run(ShapePtr shape, Requester* from, std::span<const RowKey> r
 
 }  // namespace
 
-Task<Status> read_alone(ShapePtr shape, Requester* from, const RowKey* key, std::optional<cql::Consistency> level,
-                        std::optional<RowImage>* into) {
-    auto read = co_await read_row(std::move(shape), from, *key, level);
-    if (!read) co_return fail(std::move(read.error()));
-    *into = std::move(read.value());
-    co_return ok();
-}
-
 Task<Result<Images>> read_neighbours(ShapePtr shape, Requester* from, std::vector<RowKey> keys,
                                      std::optional<cql::Consistency> level, Density* density) {
     Images images(keys.size());
@@ -130,7 +122,7 @@ Task<Result<Images>> read_neighbours(ShapePtr shape, Requester* from, std::vecto
     for (std::size_t begin = 0; begin < keys.size();) {
         const auto rest = std::span(keys).subspan(begin);
         const auto length = run_length(*shape, rest, density);
-        tasks.push_back(length == 1 ? read_alone(shape, from, &keys[begin], level, &images[begin])
+        tasks.push_back(length == 1 ? read_row(shape, from, &keys[begin], &images[begin], level)
                                     : read_run(shape, from, rest.first(length), level,
                                                std::span(images).subspan(begin, length), density));
         begin += length;

@@ -8,10 +8,6 @@
 
 namespace penumbra::sync {
 
-/// read_row() for all_succeed().
-Task<Status> read_alone(ShapePtr shape, Requester* from, const RowKey* key, std::optional<cql::Consistency> level,
-                        std::optional<RowImage>* into);
-
 /// Whether the wanted rows of a table are most of its rows.
 enum class Density : std::uint8_t { dense, sparse };
 

@@ -263,20 +263,20 @@ bool RowStream::has_hole_at(cql::Token token) const {
     return std::ranges::any_of(holes_, [&](const Hole& hole) { return hole.tokens.contains(token); });
 }
 
-Task<Result<std::optional<RowImage>>> read_row(ShapePtr shape, Requester* from, RowKey key,
-                                               std::optional<cql::Consistency> level) {
-    auto text = shape->select_row(key.is_static, from->times());
-    auto values = shape->key_values(key.partition, key.clustering);
+Task<Status> read_row(ShapePtr shape, Requester* from, const RowKey* key, std::optional<RowImage>* into,
+                      std::optional<cql::Consistency> level) {
+    auto text = shape->select_row(key->is_static, from->times());
+    auto values = shape->key_values(key->partition, key->clustering);
     auto read = co_await from->read(std::move(text), std::move(values), {}, 0, level);
     if (!read) co_return fail(std::move(read.error()).in("reading a row of " + shape->cql_name()));
     std::vector<RowItem> items;
     TableShape::Decoder decoder(shape, from->times(), TableShape::Decoder::Rows::all);
     CO_TRY(decoder.page(read.value(), wall_seconds(), items));
-    std::optional<RowImage> found;
+    into->reset();
     for (auto& item : items) {
-        if (item.key.is_static == key.is_static) found = std::move(item.image);
+        if (item.key.is_static == key->is_static) *into = std::move(item.image);
     }
-    co_return found;
+    co_return ok();
 }
 
 }  // namespace penumbra::sync

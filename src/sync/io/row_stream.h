@@ -111,8 +111,8 @@ class RowStream {
 };
 
 /// One row as it is now; nothing when the cluster has none. `level`: if not as the run reads.
-Task<Result<std::optional<RowImage>>> read_row(ShapePtr shape, Requester* from, RowKey key,
-                                               std::optional<cql::Consistency> level = {});
+Task<Status> read_row(ShapePtr shape, Requester* from, const RowKey* key, std::optional<RowImage>* into,
+                      std::optional<cql::Consistency> level);
 
 /// Whether this cluster can drop the other tenants' partitions from a range read.
 bool can_filter(const GuardedSession& session, const TableShape& shape);

@@ -82,59 +82,31 @@ std::optional<cql::Consistency> RowComparer::level_of(const TableShape& shape) c
     return std::nullopt;
 }
 
-Task<Status> RowComparer::read_one(ShapePtr shape, Requester* side, const RowKey* key, std::optional<RowImage>* into) {
-    const auto level = level_of(*shape);
-    return read_alone(std::move(shape), side, key, level, into);
-}
-
-Task<Status> RowComparer::read_primary(ShapePtr shape, Suspects suspects) {
+Task<Status> RowComparer::read(const ShapePtr& shape, std::vector<Suspect>& suspects,
+                               std::initializer_list<Requester*> sides) {
     std::vector<Task<Status>> tasks;
-    for (auto& suspect : *suspects) tasks.push_back(read_one(shape, &work.from, &suspect.key, &suspect.primary));
-    auto done = co_await all_succeed(std::move(tasks));
-    co_return done;
-}
-
-Task<Status> RowComparer::read_shadow(ShapePtr shape, Suspects suspects) {
-    std::vector<Task<Status>> tasks;
-    for (auto& suspect : *suspects) tasks.push_back(read_one(shape, &work.to, &suspect.key, &suspect.shadow));
-    auto done = co_await all_succeed(std::move(tasks));
-    co_return done;
-}
-
-Task<Status> RowComparer::read_shadow_row(ShapePtr shape, const RowKey* key, std::optional<RowImage>* into) {
-    return read_one(std::move(shape), &work.to, key, into);
-}
-
-Task<Status> RowComparer::read_both(ShapePtr shape, Suspects suspects) {
-    std::vector<Task<Status>> tasks;
-    for (auto& suspect : *suspects) {
-        tasks.push_back(read_one(shape, &work.from, &suspect.key, &suspect.primary));
-        tasks.push_back(read_one(shape, &work.to, &suspect.key, &suspect.shadow));
+    for (auto& suspect : suspects) {
+        for (auto* side : sides)
+            tasks.push_back(read_row(shape, side, &suspect.key, &image_on(side, suspect), level_of(*shape)));
     }
-    auto done = co_await all_succeed(std::move(tasks));
-    co_return done;
+    return all_succeed(std::move(tasks));
 }
 
-Task<Status> RowComparer::read_together(ShapePtr shape, Suspects suspects, Requester* side,
-                                        std::optional<RowImage> Suspect::* into) {
+Task<Status> RowComparer::read_together(ShapePtr shape, Suspects suspects, Requester* side) {
     std::vector<RowKey> keys;
     for (const auto& suspect : *suspects) keys.push_back(suspect.key);
     auto density = Density::dense;
     AWAIT_VALUE(auto images, read_neighbours(shape, side, std::move(keys), level_of(*shape), &density));
-    for (std::size_t i = 0; i < images.size(); ++i) (*suspects)[i].*into = std::move(images[i]);
+    for (std::size_t i = 0; i < images.size(); ++i) image_on(side, (*suspects)[i]) = std::move(images[i]);
     co_return ok();
 }
 
 Task<Status> RowComparer::read_neighbouring(ShapePtr shape, Suspects suspects) {
     std::vector<Task<Status>> tasks;
-    tasks.push_back(read_together(shape, suspects, &work.from, &Suspect::primary));
-    tasks.push_back(read_together(shape, suspects, &work.to, &Suspect::shadow));
+    tasks.push_back(read_together(shape, suspects, &work.from));
+    tasks.push_back(read_together(shape, suspects, &work.to));
     auto done = co_await all_succeed(std::move(tasks));
     co_return done;
-}
-
-Task<Status> RowComparer::read_shadow_neighbours(ShapePtr shape, Suspects suspects) {
-    return read_together(std::move(shape), std::move(suspects), &work.to, &Suspect::shadow);
 }
 
 Task<Result<std::vector<std::optional<RowImage>>>> RowComparer::primary_again(ShapePtr shape, Suspects suspects) {
@@ -142,7 +114,7 @@ Task<Result<std::vector<std::optional<RowImage>>>> RowComparer::primary_again(Sh
     std::vector<Task<Status>> tasks;
     tasks.reserve(suspects->size());
     for (std::size_t i = 0; i < suspects->size(); ++i)
-        tasks.push_back(read_one(shape, &work.from, &(*suspects)[i].key, &images[i]));
+        tasks.push_back(read_row(shape, &work.from, &(*suspects)[i].key, &images[i], level_of(*shape)));
     AWAIT_OK(all_succeed(std::move(tasks)));
     co_return images;
 }

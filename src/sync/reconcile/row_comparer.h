@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <initializer_list>
 #include <map>
 #include <memory>
 #include <optional>
@@ -49,14 +50,20 @@ class RowComparer {
     const Seconds tolerance;
     const Fix fix;
 
-    Task<Status> read_primary(ShapePtr shape, Suspects suspects);
-    Task<Status> read_shadow(ShapePtr shape, Suspects suspects);
-    Task<Status> read_shadow_row(ShapePtr shape, const RowKey* key, std::optional<RowImage>* into);
+    Task<Status> read_primary(const ShapePtr& shape, const Suspects& rows) { return read(shape, *rows, {&work.from}); }
+    Task<Status> read_shadow(const ShapePtr& shape, const Suspects& rows) { return read(shape, *rows, {&work.to}); }
+    Task<Status> read_shadow_row(const ShapePtr& shape, const RowKey* key, std::optional<RowImage>* into) {
+        return read_row(shape, &work.to, key, into, level_of(*shape));
+    }
     /// The two reads are consistent only while writes to these partitions are held.
-    Task<Status> read_both(ShapePtr shape, Suspects suspects);
+    Task<Status> read_both(const ShapePtr& shape, const Suspects& rows) {
+        return read(shape, *rows, {&work.from, &work.to});
+    }
     /// These two take rows that stand beside one another: see read_neighbours().
     Task<Status> read_neighbouring(ShapePtr shape, Suspects suspects);
-    Task<Status> read_shadow_neighbours(ShapePtr shape, Suspects suspects);
+    Task<Status> read_shadow_neighbours(const ShapePtr& shape, const Suspects& rows) {
+        return read_together(shape, rows, &work.to);
+    }
     /// Reads the primary and leaves the suspects as they are.
     Task<Result<std::vector<std::optional<RowImage>>>> primary_again(ShapePtr shape, Suspects suspects);
     /// Work::settle() for these rows.
@@ -88,9 +95,12 @@ class RowComparer {
     bool is_newer(const TableShape& shape, const Suspect& suspect, const CellDifference& difference) const;
     /// The consistency for rows of this table, if it is not the work's.
     std::optional<cql::Consistency> level_of(const TableShape& shape) const;
-    Task<Status> read_one(ShapePtr shape, Requester* side, const RowKey* key, std::optional<RowImage>* into);
-    Task<Status> read_together(ShapePtr shape, Suspects suspects, Requester* side,
-                               std::optional<RowImage> Suspect::* into);
+    std::optional<RowImage>& image_on(const Requester* side, Suspect& suspect) const {
+        return side == &work.from ? suspect.primary : suspect.shadow;
+    }
+    /// Reads each row by itself. The suspects must outlive the task.
+    Task<Status> read(const ShapePtr& shape, std::vector<Suspect>& suspects, std::initializer_list<Requester*> sides);
+    Task<Status> read_together(ShapePtr shape, Suspects suspects, Requester* side);
 };
 
 }  // namespace penumbra::sync

@@ -145,12 +145,14 @@ Task<Result<std::vector<RowKey>>> RowMarkers::missing(ShapePtr shape, std::vecto
     std::vector<RowKey> out;
     for (std::size_t begin = 0; begin < keys.size(); begin += work_.options.writes_in_flight) {
         const auto count = std::min(work_.options.writes_in_flight, keys.size() - begin);
-        std::vector<Task<Result<std::optional<RowImage>>>> reads;
-        for (std::size_t i = begin; i < begin + count; ++i) reads.push_back(read_row(shape, &work_.to, keys[i]));
-        auto rows = co_await when_all(std::move(reads));
+        std::vector<std::optional<RowImage>> rows(count);
+        std::vector<Task<Status>> reads;
+        reads.reserve(count);
+        for (std::size_t i = 0; i < count; ++i)
+            reads.push_back(read_row(shape, &work_.to, &keys[begin + i], &rows[i], std::nullopt));
+        AWAIT_OK(all_succeed(std::move(reads)));
         for (std::size_t i = 0; i < count; ++i) {
-            CO_TRY(const auto row, std::move(rows[i]));
-            if (!row) out.push_back(std::move(keys[begin + i]));
+            if (!rows[i]) out.push_back(std::move(keys[begin + i]));
         }
     }
     co_return out;
@@ -216,7 +218,8 @@ Task<Status> RowMarkers::fill_gaps(ShapePtr shape, const std::vector<RowItem>* r
 }
 
 Task<Status> RowMarkers::fill_gap(ShapePtr shape, const RowKey* key, const CellImage* earliest) {
-    AWAIT_VALUE(const auto shadow, read_row(shape, &work_.to, *key));
+    std::optional<RowImage> shadow;
+    AWAIT_OK(read_row(shape, &work_.to, key, &shadow, std::nullopt));
     // A marker with a TTL must not replace one that the shadow may have without.
     if (shadow && (shadow->newest() >= earliest->written || earliest->expires != 0)) co_return ok();
     const WriteTimes times{work_.wall_seconds(), work_.pair.unknown_timestamp};
