@@ -18,8 +18,6 @@ namespace penumbra::sync {
 
 namespace {
 
-constexpr Seconds kCopyTolerance{5};
-
 /// Rows with lists or counters go into `wholes`, and those columns are not written here.
 Task<Status> write_rows(Work* work, ShapePtr shape, std::vector<RowItem> rows, std::vector<RowItem>* wholes) {
     RowMarkers markers(*work);
@@ -117,7 +115,7 @@ Task<Result<CopiedPage>> copy_page(SplitRun* run, SplitReader* reader) {
 Task<Result<decltype(SplitRun::unread)>> repair_split(SplitRun* run) {
     Work work(run->work.pair, run->work.options, run->work.stop);
     work.options.copied_side.reset();  // A copy does not see pending writes, so it must end no row.
-    Reconciler reconciler(work, kCopyTolerance, Fix::repair);
+    Reconciler reconciler(work, Fix::repair);
     SplitRun again(work, run->split);
     const auto examiner = examiner_of(reconciler, run->split.shape);
     AWAIT_OK(compare_split(&again, &examiner));
@@ -130,7 +128,7 @@ Task<Status> copy_split(SplitRun* run) {
     if (work.options.saves_additions) {
         AWAIT_OK(repair_split(run));
     }
-    Reconciler reconciler(work, kCopyTolerance, Fix::repair);
+    Reconciler reconciler(work, Fix::repair);
     auto reader = run->read_primary();
     bool may_have_restored = false;
     while (reader.needs_page()) {
@@ -139,7 +137,7 @@ Task<Status> copy_split(SplitRun* run) {
         AWAIT_VALUE(auto page, copy_page(run, &reader));
         // ScyllaDB purges a tombstone only when its commit log has let go of it. That rarely happens within seconds,
         // and the verify finds such a row.
-        const bool was_quick = work.pair.to.is_scylla() && Micros(work.wall_micros() - read_at) < kCopyTolerance;
+        const bool was_quick = work.pair.to.is_scylla() && Micros(work.wall_micros() - read_at) < kExpiryTolerance;
         may_have_restored |= page.has_rows && !was_quick && work.outlived_tombstones(*run->split.shape, read_at);
         // These are read anew, under a hold.
         AWAIT_OK(reconciler.bring_wholes(run->split.shape, std::move(page.wholes), page.expiries));

@@ -18,7 +18,7 @@ namespace penumbra::sync {
 namespace {
 
 /// Repairs the rows, and then compares them as a verify without repair would.
-Task<Status> repair_and_confirm(SplitRun* run, Reconciler* reconciler, Seconds tolerance, std::vector<RowKey> keys) {
+Task<Status> repair_and_confirm(SplitRun* run, Reconciler* reconciler, std::vector<RowKey> keys) {
     auto& report = run->work.report;
     const auto differences_before = report.differences;
     const auto repaired_before = report.repaired;
@@ -26,7 +26,7 @@ Task<Status> repair_and_confirm(SplitRun* run, Reconciler* reconciler, Seconds t
     if (report.repaired == repaired_before) co_return ok();
     Work again(run->work.pair, run->work.options, run->work.stop);
     again.patience_for_ends = run->work.patience_for_ends;
-    Reconciler confirming(again, tolerance, Fix::report);
+    Reconciler confirming(again, Fix::report);
     AWAIT_OK(confirming.examine(run->split.shape, std::move(keys)));
     run->work.patience_for_ends = again.patience_for_ends;
     const auto left = again.report.differences;
@@ -51,7 +51,7 @@ Task<Status> leave_all(const LeaveRow* leave, std::vector<RowKey> keys) {
 }  // namespace
 
 Task<Status> verify_leased_split(SplitRun* run, LeaveRow leave) {
-    Reconciler reconciler(run->work, VerifyOptions().expiry_tolerance, Fix::report);
+    Reconciler reconciler(run->work, Fix::report);
     auto examiner = examiner_of(reconciler, run->split.shape);
     // The leader must also see rows with ignored cells, because it waits for their expiry.
     examiner.is_suspect = [run, is_suspect = examiner.is_suspect](auto... row) {
@@ -118,12 +118,11 @@ Task<Status> Verify::examine(SplitRun* run, std::vector<RowKey> keys, bool* is_b
             if (++differing_splits_ == 1 && options_.work.on_difference) options_.work.on_difference();
         };
         const bool repairs = options_.repair == Repair::yes && treatment >= Treatment::add;
-        Reconciler reconciler(run->work, options_.expiry_tolerance, repairs ? Fix::repair : Fix::report);
+        Reconciler reconciler(run->work, repairs ? Fix::repair : Fix::report);
         const auto open_before = open_findings(run->work.report);
         const auto left_before = run->work.report.markers_left;
-        auto examining = repairs
-                             ? repair_and_confirm(run, &reconciler, options_.expiry_tolerance, std::move(group.second))
-                             : reconciler.examine(shape, std::move(group.second));
+        auto examining = repairs ? repair_and_confirm(run, &reconciler, std::move(group.second))
+                                 : reconciler.examine(shape, std::move(group.second));
         auto examined = co_await std::move(examining);
         if (open_findings(run->work.report) > open_before) {
             note(unequal_, table, tokens);
@@ -140,8 +139,7 @@ Task<Status> Verify::examine(SplitRun* run, std::vector<RowKey> keys, bool* is_b
 /// The split counts in `differing_splits_` from its first difference until it has ended with all of them repaired.
 Task<Status> Verify::verify_split(SplitRun* run) {
     bool is_blamed = false;
-    Reconciler reconciler(run->work, options_.expiry_tolerance,
-                          options_.repair == Repair::yes ? Fix::repair : Fix::report);
+    Reconciler reconciler(run->work, options_.repair == Repair::yes ? Fix::repair : Fix::report);
     auto examiner = examiner_of(reconciler, run->split.shape);
     examiner.examine = [this, run, &is_blamed](std::vector<RowKey> keys) {
         return examine(run, std::move(keys), &is_blamed);
@@ -199,8 +197,7 @@ Task<Result<Report>> Verify::run(StopSignal& stop) {
     const Extent of_schemas(std::exchange(unequal_, {}));
     Extent::Tables compared;
     for (const auto& shape : shapes) compared[{shape->table().keyspace, shape->table().name}] = TokenSet(TokenRange());
-    Scan scan(
-        work, options_.scan, Reads::both, [this](SplitRun* run) { return verify_split(run); }, &meter_);
+    Scan scan(work, options_.scan, Reads::both, [this](SplitRun* run) { return verify_split(run); }, &meter_);
     AWAIT_OK(scan.run(std::move(shapes)));
     const auto& read = options_.scan.rows;
     const Extent differing(std::move(unequal_));
@@ -210,10 +207,10 @@ Task<Result<Report>> Verify::run(StopSignal& stop) {
     work.report.unnamed = Extent(std::move(unnamed_)) - work.report.unequal;
     if (work.report.unread == 0) work.report.schema_only = (read & of_schemas & Extent(std::move(compared))) - unequal;
     // A switch may follow at once, and must not show a cell that the verify has ignored.
-    const auto ignored_until = std::max<Micros>(Seconds(work.report.ignored_until),
-                                                Micros(options_.interrupted_at) + options_.expiry_tolerance);
+    const auto ignored_until =
+        std::max<Micros>(Seconds(work.report.ignored_until), Micros(options_.interrupted_at) + kExpiryTolerance);
     if (const auto left = ignored_until - Micros(work.wall_micros()); left > Micros(0)) {
-        co_await sleep(std::min<Nanos>(left, options_.expiry_tolerance), &stop);
+        co_await sleep(std::min<Nanos>(left, kExpiryTolerance), &stop);
         if (stop.requested() && !INJECT("sync.prove_before_expiry")) co_return fail(Errc::cancelled, "stopped");
     }
     co_return std::move(work.report);

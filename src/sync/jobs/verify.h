@@ -26,9 +26,6 @@ struct VerifyOptions {
     /// Any background shard. If empty, each partition gets WorkOptions::treatment. The LossGuard may lower either. With
     /// Repair::no nothing is changed in any case.
     TreatmentOf treatment_of;
-    /// Expiry instants that are nearer to each other count as equal, and what expires within it is not looked at: both
-    /// clusters count whole seconds of their own clocks, and are read at slightly different moments.
-    Seconds expiry_tolerance{5};
     /// When the verify that this one resumes was stopped or failed, in microseconds. It has not waited for its
     /// expiries.
     std::int64_t interrupted_at = 0;

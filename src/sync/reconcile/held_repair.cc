@@ -50,7 +50,7 @@ Task<Status> copy_counters(Work* work, const ShapePtr& shape, const std::vector<
 HeldRepair::HeldRepair(RowComparer& outside)
     : outside_(outside),
       work_(outside.work.pair, options_under_hold(outside.work.options), outside.work.stop),
-      rows_(work_, outside.tolerance, outside.fix) {}
+      rows_(work_, outside.fix, outside.tolerance) {}
 
 Task<Status> HeldRepair::repair(ShapePtr shape, Suspects suspects) {
     return hold(std::move(shape), std::move(suspects), &HeldRepair::repair_step);

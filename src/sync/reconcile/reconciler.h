@@ -15,7 +15,7 @@ namespace penumbra::sync {
 /// README has the states of a row. One call at a time.
 class Reconciler {
   public:
-    Reconciler(Work& work, Seconds tolerance, Fix fix) : work_(work), rows_(work, tolerance, fix) {}
+    Reconciler(Work& work, Fix fix, Seconds tolerance = kExpiryTolerance) : work_(work), rows_(work, fix, tolerance) {}
     Reconciler(const Reconciler&) = delete;
 
     /// Whether two rows that were read one after the other are worth examine(). `now` is in seconds.

@@ -56,8 +56,6 @@ struct Resync::State {
     WorkOptions options;
     ScanOptions scan;
 
-    static constexpr Seconds kTolerance{5};
-
     static Task<Status> finish_conditional(Requester* primary, ShapePtr shape, OwedResync order,
                                            cql::Consistency serial);
     static Task<Status> compare(SplitRun* run);
@@ -115,7 +113,7 @@ Task<Status> Resync::State::finish_conditional(Requester* primary, ShapePtr shap
 }
 
 Task<Status> Resync::State::compare(SplitRun* run) {
-    Reconciler reconciler(run->work, kTolerance, Fix::repair);
+    Reconciler reconciler(run->work, Fix::repair);
     const auto examiner = examiner_of(reconciler, run->split.shape);
     auto compared = co_await compare_split(run, &examiner);
     co_return compared;
@@ -132,7 +130,7 @@ Task<Status> Resync::State::partition(Work* work, ShapePtr shape, Bytes key) {
 }
 
 Task<Status> Resync::State::one_row(Work* work, ShapePtr shape, RowKey key) {
-    Reconciler reconciler(*work, kTolerance, Fix::repair);
+    Reconciler reconciler(*work, Fix::repair);
     AWAIT_VALUE(const bool is_done, reconciler.follow(shape, key));
     if (is_done) co_return ok();
     Split split{shape, TokenRange::of(key.token)};

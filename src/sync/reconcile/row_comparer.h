@@ -17,6 +17,10 @@ namespace penumbra::sync {
 
 enum class Fix : std::uint8_t { report, repair };
 
+/// Expiry instants that are nearer to each other count as equal, and what expires within it is not looked at: both
+/// clusters count whole seconds of their own clocks, and are read at slightly different moments.
+inline constexpr Seconds kExpiryTolerance{5};
+
 /// A row that may differ, as it was last read from each cluster.
 struct Suspect {
     RowKey key;
@@ -44,7 +48,8 @@ TokenRange token_span(const std::vector<Suspect>& suspects);
 /// Reads suspects from both clusters, compares them and reports their differences. It writes nothing.
 class RowComparer {
   public:
-    RowComparer(Work& of, Seconds expiry_tolerance, Fix mode) : work(of), tolerance(expiry_tolerance), fix(mode) {}
+    RowComparer(Work& of, Fix mode, Seconds expiry_tolerance = kExpiryTolerance)
+        : work(of), tolerance(expiry_tolerance), fix(mode) {}
 
     Work& work;
     const Seconds tolerance;

@@ -38,14 +38,14 @@ bool Confirmer::may_change(const TableShape& shape, const RowKey& key) const {
 }
 
 Task<Status> Confirmer::settle(ShapePtr shape, RowKey key) {
-    RowComparer rows(work_, kTolerance, Fix::report);
+    RowComparer rows(work_, Fix::report);
     const auto suspects = suspects_of({std::move(key)});
     auto settled = co_await rows.settle(std::move(shape), suspects);
     co_return settled;
 }
 
 Task<Result<Report>> Confirmer::confirm(ShapePtr shape, std::vector<RowKey> keys) {
-    RowComparer rows(work_, kTolerance, Fix::report);
+    RowComparer rows(work_, Fix::report);
     const auto suspects = suspects_of(std::exchange(keys, {}));
     AWAIT_OK(rows.read_both(shape, suspects));
     RowMarkers markers(work_);
@@ -58,7 +58,7 @@ Task<Result<Report>> Confirmer::confirm(ShapePtr shape, std::vector<RowKey> keys
         }
         keys.push_back(std::move(one.key));
     }
-    Reconciler reconciler(work_, kTolerance, Fix::report);
+    Reconciler reconciler(work_, Fix::report);
     AWAIT_OK(reconciler.examine(shape, keys));
     auto report = std::exchange(work_.report, {});
     if (report.differences > 0 && std::ranges::any_of(keys, [&](const RowKey& key) { return is_pending(*shape, key); }))

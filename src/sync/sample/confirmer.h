@@ -11,9 +11,6 @@ namespace penumbra::sync {
 /// confirm() at a time.
 class Confirmer {
   public:
-    /// See VerifyOptions::expiry_tolerance.
-    static constexpr Seconds kTolerance{5};
-
     Confirmer(const WatchedClusters& clusters, routing::ScopeId id, const ReplayScope& scope, WorkOptions options,
               const AskJournal& ask_journal, StopSignal& stop);
 

@@ -59,7 +59,7 @@ Task<Status> confirm_in_group(Comparison* comparison, SplitRun* run, std::vector
 }
 
 Task<Status> compare_group(Comparison* comparison, SplitRun* run) {
-    Reconciler reconciler(run->work, Confirmer::kTolerance, Fix::report);
+    Reconciler reconciler(run->work, Fix::report);
     auto examiner = examiner_of(reconciler, run->split.shape);
     examiner.examine = [=](std::vector<RowKey> keys) { return confirm_in_group(comparison, run, std::move(keys)); };
     auto compared = co_await compare_split(run, &examiner);

@@ -84,7 +84,7 @@ Task<Result<std::string>> keep_blamed(RowComparer* comparer, ShapePtr shape, Wri
 /// Whether a TRUNCATE on either cluster may have removed the write.
 Task<Result<bool>> may_be_truncated(Work* work, const WriteSample* sample) {
     // The write is older than its sample, and the node has its own clock.
-    const auto age = Shard::here().now() - sample->taken_at + Confirmer::kTolerance;
+    const auto age = Shard::here().now() - sample->taken_at + kExpiryTolerance;
     const auto since = work->wall_micros() / 1000 - std::chrono::duration_cast<Millis>(age).count();
     const std::array<Requester*, 2> sides{&work->to, &work->from};
     for (auto* const side : sides) {
@@ -153,7 +153,7 @@ Task<Result<std::string>> WriteAudit::compare(WriteSample* sample) {
     options.budgets.push_back(options_.budget);
     if (!sample->is_on_quorum) options.read_consistency = cql::Consistency::all;
     Confirmer confirmer(clusters_, sample->scope, *scope, std::move(options), options_.ask_journal, stop_);
-    RowComparer comparer(confirmer.work(), Confirmer::kTolerance, Fix::report);
+    RowComparer comparer(confirmer.work(), Fix::report);
     const auto rows = rows_of(*sample, *shape);
     auto first = co_await keep_blamed(&comparer, shape, sample, rows);
     if (!first || rows->empty()) co_return first;

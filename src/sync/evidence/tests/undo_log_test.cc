@@ -145,7 +145,7 @@ TEST_F(UndoLogTest, AResyncGoesOnWhenTheLogIsFull) {
     const RowKey key{cql::murmur3_token(cql::encode_int(7)), cql::encode_int(7), false, {cql::encode_int(1)}};
     EXPECT_TRUE(loop.run<Status>([&] {
         work.emplace(Pair{from, to, traffic, range_lock, routing::ScopeId(1), {}, ""}, options, stop.emplace());
-        return reconciler.emplace(*work, Seconds(5), Fix::repair).examine(testing::FakeTable::shape(), {key});
+        return reconciler.emplace(*work, Fix::repair).examine(testing::FakeTable::shape(), {key});
     }));
     EXPECT_TRUE(surplus.deleted);
     EXPECT_TRUE(list().empty());

@@ -142,7 +142,7 @@ class BringListsTest : public ::testing::Test {
         const auto done = loop.run<Status>([&] {
             work = std::make_unique<Work>(Pair{from, to, clients, range_lock, routing::ScopeId(1), {}, "", {}, 0},
                                           options, *stop);
-            reconciler = std::make_unique<Reconciler>(*work, Seconds(5), Fix::repair);
+            reconciler = std::make_unique<Reconciler>(*work, Fix::repair);
             return reconciler->bring_wholes(ListTable::shape(), std::move(rows));
         });
         EXPECT_TRUE(done) << done.error().what;

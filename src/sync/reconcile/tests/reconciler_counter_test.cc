@@ -99,7 +99,7 @@ class ReconcilerCounterTest : public ::testing::Test {
     void begin(Fix fix) {
         work = std::make_unique<Work>(Pair{from, to, traffic, range_lock, routing::ScopeId(1), {}, "", {}, 0}, options,
                                       *stop);
-        reconciler = std::make_unique<Reconciler>(*work, Seconds(5), fix);
+        reconciler = std::make_unique<Reconciler>(*work, fix);
     }
     /// As verify, repair and resync do.
     Report compare(Fix fix) {

@@ -74,7 +74,7 @@ class ReconcilerTest : public ::testing::Test {
         const auto done = loop.run<Status>([&] {
             work = std::make_unique<Work>(Pair{from, to, traffic, range_lock, routing::ScopeId(1), {}, "", {}, 0},
                                           options, *stop);
-            reconciler = std::make_unique<Reconciler>(*work, Seconds(5), fix);
+            reconciler = std::make_unique<Reconciler>(*work, fix);
             return reconciler->examine(of, std::move(keys));
         });
         EXPECT_TRUE(done);

@@ -102,7 +102,7 @@ class RowMarkersTest : public ::testing::Test {
                                            primary,
                                            kShadowed},
                                       options, *stop);
-        reconciler = std::make_unique<Reconciler>(*work, Seconds(5), fix);
+        reconciler = std::make_unique<Reconciler>(*work, fix);
     }
     Report examine(routing::Side primary, Fix fix) {
         const auto done = loop.run<Status>([&] {
@@ -131,7 +131,7 @@ class RowMarkersTest : public ::testing::Test {
         };
         const auto done = loop.run<Status>([&] {
             begin(routing::Side::source, Fix::report);
-            reconciler = std::make_unique<Reconciler>(*work, Seconds(1), Fix::report);
+            reconciler = std::make_unique<Reconciler>(*work, Fix::report, Seconds(1));
             return reconciler->examine(seen(), {key});
         });
         EXPECT_TRUE(done);
