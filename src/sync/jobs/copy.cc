@@ -115,10 +115,9 @@ Task<Result<CopiedPage>> copy_page(SplitRun* run, SplitReader* reader) {
 Task<Result<decltype(SplitRun::unread)>> repair_split(SplitRun* run) {
     Work work(run->work.pair, run->work.options, run->work.stop);
     work.options.copied_side.reset();  // A copy does not see pending writes, so it must end no row.
-    Reconciler reconciler(work, Fix::repair);
     SplitRun again(work, run->split);
-    const auto examiner = examiner_of(reconciler, run->split.shape);
-    AWAIT_OK(compare_split(&again, &examiner));
+    auto comparing = compare_split(&again, Fix::repair);
+    AWAIT_OK(std::move(comparing));
     co_return std::move(again.unread);
 }
 

@@ -51,15 +51,11 @@ Task<Status> leave_all(const LeaveRow* leave, std::vector<RowKey> keys) {
 }  // namespace
 
 Task<Status> verify_leased_split(SplitRun* run, LeaveRow leave) {
-    Reconciler reconciler(run->work, Fix::report);
-    auto examiner = examiner_of(reconciler, run->split.shape);
-    // The leader must also see rows with ignored cells, because it waits for their expiry.
-    examiner.is_suspect = [run, is_suspect = examiner.is_suspect](auto... row) {
-        return is_suspect(row...) || std::exchange(run->work.report.ignored_until, 0) > run->work.wall_seconds();
+    const auto examine = [leave = std::move(leave)](std::vector<RowKey> keys) {
+        return leave_all(&leave, std::move(keys));
     };
-    examiner.examine = [&leave](std::vector<RowKey> keys) { return leave_all(&leave, std::move(keys)); };
-    auto compared = co_await compare_split(run, &examiner);
-    co_return compared;
+    // The leader must also see rows with ignored cells, because it waits for their expiry.
+    return compare_split(run, Fix::report, examine, ExpiringRows::examined);
 }
 
 Verify::Verify(Pair pair, VerifyOptions options) : pair_(std::move(pair)), options_(std::move(options)) {
@@ -139,12 +135,10 @@ Task<Status> Verify::examine(SplitRun* run, std::vector<RowKey> keys, bool* is_b
 /// The split counts in `differing_splits_` from its first difference until it has ended with all of them repaired.
 Task<Status> Verify::verify_split(SplitRun* run) {
     bool is_blamed = false;
-    Reconciler reconciler(run->work, options_.repair == Repair::yes ? Fix::repair : Fix::report);
-    auto examiner = examiner_of(reconciler, run->split.shape);
-    examiner.examine = [this, run, &is_blamed](std::vector<RowKey> keys) {
-        return examine(run, std::move(keys), &is_blamed);
-    };
-    auto compared = co_await compare_split(run, &examiner);
+    auto comparing = compare_split(
+        run, options_.repair == Repair::yes ? Fix::repair : Fix::report,
+        [this, run, &is_blamed](std::vector<RowKey> keys) { return examine(run, std::move(keys), &is_blamed); });
+    auto compared = co_await std::move(comparing);
     run->work.options.on_difference = nullptr;
     if (is_blamed && compared && run->work.report.is_clean()) --differing_splits_;
     co_return compared;

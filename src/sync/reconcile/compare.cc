@@ -43,16 +43,14 @@ void note_hidden_ttls(Work& work, const TableShape& shape, std::vector<RowKey> k
 
 }  // namespace
 
-Examiner examiner_of(Reconciler& reconciler, const ShapePtr& shape) {
-    return {[&reconciler, shape](const RowItem* primary, const RowItem* shadow, std::int64_t now) {
-                return reconciler.is_suspect(*shape, primary, shadow, now);
-            },
-            [&reconciler, shape](std::vector<RowKey> keys) { return reconciler.examine(shape, std::move(keys)); }};
-}
-
-Task<Status> compare_split(SplitRun* run, const Examiner* examiner) {
+Task<Status> compare_split(SplitRun* run, Fix fix, Examine examine, ExpiringRows expiring) {
     auto& work = run->work;
     const auto& shape = *run->split.shape;
+    Reconciler reconciler(work, fix);
+    if (!examine) examine = std::bind_front(&Reconciler::examine, &reconciler, run->split.shape);
+    const auto has_ignored_cell = [&] {
+        return expiring == ExpiringRows::examined && std::exchange(work.report.ignored_until, 0) > work.wall_seconds();
+    };
     auto primary = run->read_primary();
     auto shadow = run->read_shadow();
     std::vector<RowKey> suspects;
@@ -78,7 +76,8 @@ Task<Status> compare_split(SplitRun* run, const Examiner* examiner) {
             const RowItem* s = order >= 0 ? &shadow.front() : nullptr;
             const bool in_hole = (p == nullptr && primary.has_hole_at(s->key.token)) ||
                                  (s == nullptr && shadow.has_hole_at(p->key.token));
-            if (!in_hole && examiner->is_suspect(p, s, now)) suspects.push_back(p ? p->key : s->key);
+            if (!in_hole && (reconciler.is_suspect(shape, p, s, now) || has_ignored_cell()))
+                suspects.push_back(p ? p->key : s->key);
             if (p != nullptr) {
                 rows += p->key.is_static ? 0 : 1;
                 work.report.cells += p->image.cells.size() + p->image.wholes.size();
@@ -98,7 +97,7 @@ Task<Status> compare_split(SplitRun* run, const Examiner* examiner) {
         const bool is_due =
             is_at_end || suspects.size() >= kSuspectsAtOnce || now - examined_at >= kSuspectsWaitSeconds;
         if (is_due && !suspects.empty()) {
-            auto examining = examiner->examine(std::exchange(suspects, {}));
+            auto examining = examine(std::exchange(suspects, {}));
             AWAIT_OK(std::move(examining));
             examined_at = work.wall_seconds();
         }

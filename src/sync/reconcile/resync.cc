@@ -113,10 +113,7 @@ Task<Status> Resync::State::finish_conditional(Requester* primary, ShapePtr shap
 }
 
 Task<Status> Resync::State::compare(SplitRun* run) {
-    Reconciler reconciler(run->work, Fix::repair);
-    const auto examiner = examiner_of(reconciler, run->split.shape);
-    auto compared = co_await compare_split(run, &examiner);
-    co_return compared;
+    return compare_split(run, Fix::repair);
 }
 
 Task<Status> Resync::State::partition(Work* work, ShapePtr shape, Bytes key) {

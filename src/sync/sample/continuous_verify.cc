@@ -59,11 +59,7 @@ Task<Status> confirm_in_group(Comparison* comparison, SplitRun* run, std::vector
 }
 
 Task<Status> compare_group(Comparison* comparison, SplitRun* run) {
-    Reconciler reconciler(run->work, Fix::report);
-    auto examiner = examiner_of(reconciler, run->split.shape);
-    examiner.examine = [=](std::vector<RowKey> keys) { return confirm_in_group(comparison, run, std::move(keys)); };
-    auto compared = co_await compare_split(run, &examiner);
-    co_return compared;
+    return compare_split(run, Fix::report, std::bind_front(confirm_in_group, comparison, run));
 }
 
 Task<Status> scan_group(Comparison* comparison, Extent::TableName name, TokenRange range,

@@ -105,11 +105,9 @@ class ReconcilerCounterTest : public ::testing::Test {
     Report compare(Fix fix) {
         const Split split{visits(), TokenRange::of(key.token), {{key.token, key.partition}}};
         std::optional<SplitRun> run;
-        Examiner examiner;
         const auto done = loop.run<Status>([&] {
             begin(fix);
-            examiner = examiner_of(*reconciler, split.shape);
-            return compare_split(&run.emplace(*work, split), &examiner);
+            return compare_split(&run.emplace(*work, split), fix);
         });
         EXPECT_TRUE(done);
         EXPECT_TRUE(run->unread.empty());
