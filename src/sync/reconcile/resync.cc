@@ -51,23 +51,8 @@ bool Schemas::lack(const std::string& keyspace, const std::string& table) const 
     return table_of(from, keyspace, table) == nullptr && table_of(to, keyspace, table) == nullptr;
 }
 
-struct Resync::State {
-    Pair pair;
-    WorkOptions options;
-    ScanOptions scan;
-
-    static Task<Status> finish_conditional(Requester* primary, ShapePtr shape, OwedResync order,
-                                           cql::Consistency serial);
-    static Task<Status> compare(SplitRun* run);
-    static Task<Status> partition(Work* work, ShapePtr shape, Bytes key);
-    /// The row of the order, and the statics if the table has any: a row's statement may write them too.
-    static Task<Status> row(Work* work, ShapePtr shape, OwedResync order);
-    static Task<Status> one_row(Work* work, ShapePtr shape, RowKey key);
-};
-
 Resync::Resync(Pair pair, WorkOptions options, ScanOptions scan)
-    : state_(std::make_unique<State>(State{std::move(pair), std::move(options), std::move(scan)})) {}
-Resync::~Resync() = default;
+    : pair_(std::move(pair)), options_(std::move(options)), scan_(std::move(scan)) {}
 
 Result<ShapePtr> shape_for_resync(const Schemas& schemas, const routing::Scope& scope,
                                   const routing::TenantColumns& tenant_column, const OwedResync& rows) {
@@ -89,10 +74,11 @@ Result<ShapePtr> shape_for_resync(const Schemas& schemas, const routing::Scope& 
     return shape;
 }
 
+namespace {
+
 /// Who reads a partition at SERIAL finishes what was accepted there and not committed; what was not even accepted can
 /// no longer be. Such a read also brings the last commit to replicas that have not heard of it.
-Task<Status> Resync::State::finish_conditional(Requester* primary, ShapePtr shape, OwedResync order,
-                                               cql::Consistency serial) {
+Task<Status> read_at_serial(Requester* primary, ShapePtr shape, OwedResync order, cql::Consistency serial) {
     auto values = shape->key_values(order.partition_key, {});
     auto read = co_await primary->read(shape->select_key(), std::move(values), {}, 0, serial);
     if (!read && replicas_fail(read.error()) && !shape->clustering().empty()) {
@@ -112,32 +98,33 @@ Task<Status> Resync::State::finish_conditional(Requester* primary, ShapePtr shap
     co_return ok();
 }
 
-Task<Status> Resync::State::compare(SplitRun* run) {
+Task<Status> repair_range(SplitRun* run) {
     return compare_split(run, Fix::repair);
 }
 
-Task<Status> Resync::State::partition(Work* work, ShapePtr shape, Bytes key) {
+Task<Status> repair_partition(Work* work, ShapePtr shape, Bytes key) {
     const auto token = cql::murmur3_token(key);
     Split split{shape, TokenRange::of(token)};
     split.partitions.push_back({token, std::move(key)});
     SplitRun run(*work, split);
-    AWAIT_OK(compare(&run));
+    AWAIT_OK(repair_range(&run));
     if (!run.unread.empty()) co_return fail(std::move(run.unread.front().hole.why).in("reading " + shape->cql_name()));
     co_return ok();
 }
 
-Task<Status> Resync::State::one_row(Work* work, ShapePtr shape, RowKey key) {
+Task<Status> repair_key(Work* work, ShapePtr shape, RowKey key) {
     Reconciler reconciler(*work, Fix::repair);
     AWAIT_VALUE(const bool is_done, reconciler.follow(shape, key));
     if (is_done) co_return ok();
     Split split{shape, TokenRange::of(key.token)};
     split.row = std::move(key);
     SplitRun run(*work, split);
-    auto compared = co_await compare(&run);
+    auto compared = co_await repair_range(&run);
     co_return compared;
 }
 
-Task<Status> Resync::State::row(Work* work, ShapePtr shape, OwedResync order) {
+/// The row of the order, and the statics if the table has any: a row's statement may write them too.
+Task<Status> repair_row(Work* work, ShapePtr shape, OwedResync order) {
     RowKey key;
     key.token = cql::murmur3_token(order.partition_key);
     key.partition = std::move(order.partition_key);
@@ -146,16 +133,18 @@ Task<Status> Resync::State::row(Work* work, ShapePtr shape, OwedResync order) {
     if (has_statics) {
         auto statics = key;
         statics.is_static = true;
-        AWAIT_OK(one_row(work, shape, std::move(statics)));
+        AWAIT_OK(repair_key(work, shape, std::move(statics)));
     }
     key.clustering = std::move(order.clustering);
-    auto done = co_await one_row(work, std::move(shape), std::move(key));
+    auto done = co_await repair_key(work, std::move(shape), std::move(key));
     co_return done;
 }
 
+}  // namespace
+
 Task<Status> Resync::finish_conditional(ShapePtr shape, OwedResync order, StopSignal& stop) {
     if (!order.first_read || !cql::is_serial(*order.first_read)) co_return ok();
-    Work work(state_->pair, state_->options, stop);
+    Work work(pair_, options_, stop);
     // LOCAL_SERIAL has one Paxos in each data centre, and the request does not record which one ran the write.
     std::set<std::string> datacenters;
     if (order.first_read == cql::Consistency::local_serial && work.pair.from.has_remote_writers())
@@ -163,7 +152,7 @@ Task<Status> Resync::finish_conditional(ShapePtr shape, OwedResync order, StopSi
     datacenters.emplace();  // the local one
     for (const auto& datacenter : datacenters) {
         work.from.read_in(datacenter);
-        AWAIT_OK(State::finish_conditional(&work.from, shape, order, *order.first_read));
+        AWAIT_OK(read_at_serial(&work.from, shape, order, *order.first_read));
     }
     co_return ok();
 }
@@ -175,7 +164,7 @@ Task<Status> Resync::send_inserts(ShapePtr shape, OwedResync range, KeyOnlyEnds*
                shape->is_foreign(one.key.partition, one.key.clustering);
     });
     if (inserts.empty() || INJECT("sync.keep_earlier_marker_ttl")) co_return ok();
-    Work work(state_->pair, state_->options, stop);
+    Work work(pair_, options_, stop);
     auto writes = std::make_shared<std::vector<KeyedWrite>>();
     const auto now = work.wall_seconds();
     for (const auto& one : inserts) {
@@ -193,20 +182,20 @@ Task<Status> Resync::send_inserts(ShapePtr shape, OwedResync range, KeyOnlyEnds*
 
 Task<Result<Report>> Resync::run(ShapePtr shape, OwedResync order, StopSignal& stop) {
     if (shape->is_foreign(order.partition_key, order.clustering)) co_return Report();
-    Work work(state_->pair, state_->options, stop);
+    Work work(pair_, options_, stop);
     AWAIT_OK(work.await_readers(shape, tokens_of(order)));
     if (order.partition_key.empty()) {
-        auto options = state_->scan;
+        auto options = scan_;
         options.range = order.range.value_or(TokenRange{});
-        Scan scan(work, std::move(options), Reads::both, State::compare);
+        Scan scan(work, std::move(options), Reads::both, repair_range);
         std::vector<ShapePtr> shapes(1, shape);
         AWAIT_OK(scan.run(std::move(shapes)));
         co_return std::move(work.report);
     }
-    work.options.budgets.push_back(state_->scan.scanner->budget());
+    work.options.budgets.push_back(scan_.scanner->budget());
     // A key of other columns is of a table that was there under this name before: whatever differs is found.
     const bool is_row = order.clustering.size() == shape->clustering().size();
-    auto resyncing = is_row ? State::row(&work, shape, order) : State::partition(&work, shape, order.partition_key);
+    auto resyncing = is_row ? repair_row(&work, shape, order) : repair_partition(&work, shape, order.partition_key);
     auto done = co_await std::move(resyncing);
     // RowWriter counts a repair's statement before it sends it.
     is_half_done_ = !done && work.report.statements > 0;

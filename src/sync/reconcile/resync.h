@@ -1,6 +1,5 @@
 #pragma once
 
-#include <memory>
 #include <string>
 
 #include "base/result.h"
@@ -38,7 +37,6 @@ class Resync {
   public:
     /// A range or table is read by a Scan with these options. It resumes from their checkpoint.
     Resync(Pair pair, WorkOptions options = {}, ScanOptions scan = {});
-    ~Resync();
     Resync(const Resync&) = delete;
 
     /// Makes the primary finish what conditional writes of unknown outcome have left there, if the order says so.
@@ -53,8 +51,9 @@ class Resync {
     bool is_half_done() const { return is_half_done_; }
 
   private:
-    struct State;
-    std::unique_ptr<State> state_;
+    const Pair pair_;
+    const WorkOptions options_;
+    const ScanOptions scan_;
     bool is_half_done_ = false;
 };
 
