@@ -137,13 +137,7 @@ Task<Status> clean_split(SplitRun* run, std::int64_t timestamp) {
 
 Cleanup::Cleanup(Pair pair, WorkOptions options, ScanOptions scan, std::int64_t timestamp)
     : pair_(std::move(pair)), options_(std::move(options)), scan_(std::move(scan)), timestamp_(timestamp) {
-    options_.note = &note_;
-}
-
-Progress Cleanup::snapshot() const {
-    auto progress = meter_.snapshot();
-    progress.waits = note_.text();
-    return progress;
+    options_.note = meter_.note();
 }
 
 Task<Result<Report>> Cleanup::run(StopSignal& stop) {

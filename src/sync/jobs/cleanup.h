@@ -24,14 +24,13 @@ class Cleanup {
 
     /// Once. Errc::cancelled after `stop`. The checkpoint stays valid.
     Task<Result<Report>> run(StopSignal& stop);
-    Progress snapshot() const;
+    Progress snapshot() const { return meter_.snapshot(); }
 
   private:
     const Pair pair_;
     WorkOptions options_;
     const ScanOptions scan_;
     const std::int64_t timestamp_;
-    WaitNote note_;
     ProgressMeter meter_;
 };
 

@@ -183,13 +183,7 @@ Task<Status> copy_leased_split(SplitRun* run, LeaveRow leave) {
 
 Copy::Copy(Pair pair, WorkOptions options, ScanOptions scan)
     : pair_(std::move(pair)), options_(std::move(options)), scan_(std::move(scan)) {
-    options_.note = &note_;
-}
-
-Progress Copy::snapshot() const {
-    auto progress = meter_.snapshot();
-    progress.waits = note_.text();
-    return progress;
+    options_.note = meter_.note();
 }
 
 Task<Result<Report>> Copy::run(StopSignal& stop) {

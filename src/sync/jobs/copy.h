@@ -24,13 +24,12 @@ class Copy {
     /// Once. Errc::conflict names what check_schema() found; Errc::cancelled after `stop`. The checkpoint stays valid
     /// either way.
     Task<Result<Report>> run(StopSignal& stop);
-    Progress snapshot() const;
+    Progress snapshot() const { return meter_.snapshot(); }
 
   private:
     const Pair pair_;
     WorkOptions options_;
     const ScanOptions scan_;
-    WaitNote note_;
     ProgressMeter meter_;
 };
 

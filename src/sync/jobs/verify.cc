@@ -59,7 +59,7 @@ Task<Status> verify_leased_split(SplitRun* run, LeaveRow leave) {
 }
 
 Verify::Verify(Pair pair, VerifyOptions options) : pair_(std::move(pair)), options_(std::move(options)) {
-    options_.work.note = &note_;
+    options_.work.note = meter_.note();
     if (!options_.work.pending_drift) return;
     options_.work.pending_drift = [this, drift_of_row = options_.work.pending_drift](
                                       const OwedResync& row, ColumnSet columns, std::int64_t written_at) {
@@ -75,7 +75,6 @@ Verify::Verify(Pair pair, VerifyOptions options) : pair_(std::move(pair)), optio
 
 Progress Verify::snapshot() const {
     auto progress = meter_.snapshot();
-    progress.waits = note_.text();
     progress.has_differences = differing_splits_ > 0;
     return progress;
 }

@@ -58,7 +58,6 @@ class Verify {
 
     const Pair pair_;
     VerifyOptions options_;
-    WaitNote note_;
     ProgressMeter meter_;
     std::atomic<std::uint64_t> differing_splits_{0};
     std::mutex mutex_;  ///< guards the rest

@@ -55,7 +55,9 @@ void ProgressMeter::update(SteadyTime now, bool is_paused, std::vector<TableProg
 
 Progress ProgressMeter::snapshot() const {
     const std::lock_guard lock(mutex_);
-    return progress_;
+    auto progress = progress_;
+    progress.waits = note_.text();
+    return progress;
 }
 
 }  // namespace penumbra::sync

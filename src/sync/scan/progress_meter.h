@@ -7,6 +7,7 @@
 
 #include "base/clock.h"
 #include "sync/rows/report.h"
+#include "sync/throttle/wait_note.h"
 
 namespace penumbra::sync {
 
@@ -17,6 +18,8 @@ class ProgressMeter {
     /// The time since the last call does not count if the job `is_paused`.
     void update(SteadyTime now, bool is_paused, std::vector<TableProgress> tables, const ReadCounts& read);
     Progress snapshot() const;
+    /// For WorkOptions::note. Its text is Progress::waits.
+    WaitNote* note() { return &note_; }
 
   private:
     /// The growth of a counter per second, over the last ten seconds.
@@ -33,6 +36,7 @@ class ProgressMeter {
     Rate rows_, rows_read_, bytes_read_, effort_;
     std::map<std::string, TableRates> tables_;
 
+    WaitNote note_;
     mutable std::mutex mutex_;
     Progress progress_;
 };
