@@ -262,9 +262,8 @@ Task<Status> RowWriter::write_keyed(const KeyedWrite* one) {
     }
     ++report_.refused;
     if (one->is_refused != nullptr) *one->is_refused = true;
-    Difference sample{one->shape->cql_name(), one->shape->key_text(one->key), "", DifferenceKind::refused, "", ""};
-    (side_ == routing::Side::source ? sample.source : sample.target) = done.error().what;
-    report_.add_sample(std::move(sample));
+    report_.add_sample({one->shape->cql_name(), one->shape->key_text(one->key), "", DifferenceKind::refused}, side_,
+                       done.error().what);
     co_return ok();
 }
 

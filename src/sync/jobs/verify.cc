@@ -172,10 +172,7 @@ std::vector<ShapePtr> Verify::compare_schemas(Report& report) {
         unequal_[table] = TokenSet(TokenRange());
         if (problem.empty() && report.differences > 0) continue;
         report.count_difference(DifferenceKind::schema);
-        Difference sample;
-        sample.kind = DifferenceKind::schema;
-        (pair_.primary == routing::Side::source ? sample.target : sample.source) = std::move(problem);
-        report.add_sample(std::move(sample));
+        report.add_sample({"", "", "", DifferenceKind::schema}, routing::other(pair_.primary), std::move(problem));
     }
     return shapes;
 }

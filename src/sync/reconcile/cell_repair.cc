@@ -87,12 +87,13 @@ bool CellRepair::may_delete_at(std::optional<std::int64_t> timestamp) const {
 
 void CellRepair::refuse_deletion(const TableShape& shape, const RowKey& key, const CellImage& cell) {
     ++work_.report.refused;
-    Difference sample{shape.cql_name(), shape.key_text(key), shape.cell_name(cell), DifferenceKind::refused, "", ""};
-    (work_.pair.primary == routing::Side::source ? sample.target : sample.source) = fmt::format(
-        "only the shadow has a cell from the future, and its tombstone would hide later writes; `penumbra verify` "
-        "shows the row or cell; delete it through the proxy with USING TIMESTAMP {}, or retry after that time",
-        cell.written.value_or(0));
-    work_.report.add_sample(std::move(sample));
+    work_.report.add_sample(
+        {shape.cql_name(), shape.key_text(key), shape.cell_name(cell), DifferenceKind::refused},
+        routing::other(work_.pair.primary),
+        fmt::format(
+            "only the shadow has a cell from the future, and its tombstone would hide later writes; `penumbra verify` "
+            "shows the row or cell; delete it through the proxy with USING TIMESTAMP {}, or retry after that time",
+            cell.written.value_or(0)));
 }
 
 Task<Status> CellRepair::save_for_undo(ShapePtr shape, Suspects suspects) {

@@ -32,10 +32,9 @@ Task<Status> repair_counters(Work* work, ShapePtr shape, const Suspect* suspect)
                 surely_not_done(done.error(), cql::WriteKind::counter, work->to.session()))
                 co_return done;
             ++work->report.unknown_fate;
-            Difference sample{shape->cql_name(), shape->key_text(key), "", DifferenceKind::value, "", ""};
-            (work->pair.primary == routing::Side::source ? sample.target : sample.source) =
-                "counter update with unknown outcome: " + done.error().what;
-            work->report.add_sample(std::move(sample));
+            work->report.add_sample({shape->cql_name(), shape->key_text(key), "", DifferenceKind::value},
+                                    routing::other(work->pair.primary),
+                                    "counter update with unknown outcome: " + done.error().what);
             co_return ok();
         }
         ++work->report.counters_settled;

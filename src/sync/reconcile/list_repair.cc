@@ -102,10 +102,9 @@ Task<Status> repair_list(RowComparer* rows, ShapePtr shape, Suspect* suspect, co
         // A place that is no longer there is refused too: a deletion may have been replayed beside us. Look again.
         if (!done && classify(done.error()) != Failure::passing && attempt == kListAttempts) {
             ++rows->work.report.refused;
-            Difference sample{
-                shape->cql_name(), shape->key_text(key), shape->column(column).name, DifferenceKind::refused, "", ""};
-            (rows->work.pair.primary == routing::Side::source ? sample.target : sample.source) = done.error().what;
-            rows->work.report.add_sample(std::move(sample));
+            rows->work.report.add_sample(
+                {shape->cql_name(), shape->key_text(key), shape->column(column).name, DifferenceKind::refused},
+                routing::other(rows->work.pair.primary), done.error().what);
             co_return ok();
         }
         std::optional<RowImage> now;
@@ -138,11 +137,9 @@ Task<Status> repair_list(RowComparer* rows, ShapePtr shape, Suspect* suspect, co
     }
     if (last_look == LastLook::by_caller) co_return ok();
     ++rows->work.report.unknown_fate;
-    Difference sample{
-        shape->cql_name(), shape->key_text(key), shape->column(column).name, DifferenceKind::value, "", ""};
-    (rows->work.pair.primary == routing::Side::source ? sample.target : sample.source) =
-        "the list still differs after it was written several times";
-    rows->work.report.add_sample(std::move(sample));
+    rows->work.report.add_sample(
+        {shape->cql_name(), shape->key_text(key), shape->column(column).name, DifferenceKind::value},
+        routing::other(rows->work.pair.primary), "the list still differs after it was written several times");
     co_return ok();
 }
 

@@ -68,6 +68,11 @@ void Report::add_sample(Difference difference) {
     }
 }
 
+void Report::add_sample(Difference difference, routing::Side side, std::string text) {
+    (side == routing::Side::source ? difference.source : difference.target) = std::move(text);
+    add_sample(std::move(difference));
+}
+
 void Report::count_difference(DifferenceKind kind) {
     ++differences;
     ++by_kind[static_cast<std::size_t>(kind)];

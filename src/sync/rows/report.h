@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/clock.h"
+#include "routing/phase.h"
 #include "sync/rows/extent.h"
 #include "sync/rows/token_range.h"
 
@@ -45,8 +46,8 @@ struct Difference {
     std::string key;     ///< column=value, partition key first
     std::string column;  ///< empty: the row. Elements: column[element], column.field
     DifferenceKind kind = DifferenceKind::value;
-    std::string source;  ///< value and times as text
-    std::string target;
+    std::string source = {};  ///< value and times as text
+    std::string target = {};
     bool is_newer_on_shadow = false;
 };
 
@@ -110,6 +111,8 @@ struct Report {
     void count_difference(DifferenceKind kind);
     void add(Report other);
     void add_sample(Difference difference);
+    /// The same for a problem of one cluster. `text` takes the place of its value.
+    void add_sample(Difference difference, routing::Side side, std::string text);
 };
 
 /// One table of a copy or verify. Rows are those of the scope on the primary.

@@ -368,9 +368,7 @@ void Scan::leave_unread(const Running& running, const TokenRange& range, routing
     } else if (is_retrying_) {
         running.table->scan().mark_unread(range);
         ++work_.report.unread;
-        Difference sample{split.shape->cql_name(), std::move(key), "", DifferenceKind::unread, "", ""};
-        (side == routing::Side::source ? sample.source : sample.target) = why.what;
-        work_.report.add_sample(std::move(sample));
+        work_.report.add_sample({split.shape->cql_name(), std::move(key), "", DifferenceKind::unread}, side, why.what);
     } else if (std::ranges::none_of(retries_, [&](const Retry& retry) {
                    return retry.table == running.table && retry.split.range == range;
                })) {
