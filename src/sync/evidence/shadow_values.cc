@@ -16,22 +16,22 @@ std::int64_t later_expiry(std::optional<std::int64_t> a, std::int64_t b) {
     return a == 0 || b == 0 ? 0 : std::max(a.value_or(b), b);
 }
 
-Result<std::string> cell_assignment(const TableShape& shape, const CellImage& cell) {
+enum class CellChange : std::uint8_t { restore, remove };
+
+Result<std::string> cell_assignment(const TableShape& shape, const CellImage& cell, CellChange change) {
     const auto& type = *shape.column(cell.column).type;
-    const auto& name = shape.quoted(cell.column);
-    if (!cell.is_element) {
-        TRY(const auto value, cql::to_literal(type, cell.value));
-        return fmt::format("{} = {}", name, value);
+    auto name = shape.quoted(cell.column);
+    if (cell.is_element && type.kind == cql::TypeKind::udt) {
+        name += "." + cql::quote_identifier(type.field_names[cell.field()]);
+    } else if (cell.is_element) {
+        TRY(const auto element, cql::to_literal(*type.elements[0], cell.element));
+        if (type.kind == cql::TypeKind::set)
+            return fmt::format("{0} = {0} {1} {{{2}}}", name, change == CellChange::restore ? '+' : '-', element);
+        name += "[" + element + "]";
     }
-    if (type.kind == cql::TypeKind::udt) {
-        const auto field = static_cast<std::size_t>(load_be<std::int16_t>(cell.element.data()));
-        TRY(const auto value, cql::to_literal(*type.elements[field], cell.value));
-        return fmt::format("{}.{} = {}", name, cql::quote_identifier(type.field_names[field]), value);
-    }
-    TRY(const auto element, cql::to_literal(*type.elements[0], cell.element));
-    if (type.kind == cql::TypeKind::set) return fmt::format("{0} = {0} + {{{1}}}", name, element);
-    TRY(const auto value, cql::to_literal(*type.elements[1], cell.value));
-    return fmt::format("{}[{}] = {}", name, element, value);
+    if (change == CellChange::remove) return name + " = null";
+    TRY(const auto value, cql::to_literal(shape.value_type(cell), cell.value));
+    return name + " = " + value;
 }
 
 Result<std::string> whole_assignment(const TableShape& shape, const WholeImage& shadow, const WholeImage* primary) {
@@ -45,19 +45,6 @@ Result<std::string> whole_assignment(const TableShape& shape, const WholeImage& 
     const auto delta =
         static_cast<std::int64_t>(static_cast<std::uint64_t>(before) - static_cast<std::uint64_t>(after));
     return fmt::format("{0} = {0} + {1}", name, delta);
-}
-
-Result<std::string> cell_removal(const TableShape& shape, const CellImage& cell) {
-    const auto& type = *shape.column(cell.column).type;
-    const auto& name = shape.quoted(cell.column);
-    if (!cell.is_element) return name + " = null";
-    if (type.kind == cql::TypeKind::udt) {
-        const auto field = static_cast<std::size_t>(load_be<std::int16_t>(cell.element.data()));
-        return fmt::format("{}.{} = null", name, cql::quote_identifier(type.field_names[field]));
-    }
-    TRY(const auto element, cql::to_literal(*type.elements[0], cell.element));
-    if (type.kind == cql::TypeKind::set) return fmt::format("{0} = {0} - {{{1}}}", name, element);
-    return fmt::format("{}[{}] = null", name, element);
 }
 
 /// Nothing if the cluster hides one of the times.
@@ -120,7 +107,8 @@ struct UndoRow {
 
     Status add(const CellImage& cell) {
         const bool is_guess = cell.is_element && cell.written <= guessed_until;
-        return add(cell_assignment(shape, cell), is_guess ? std::nullopt : cell.written, cell.expires);
+        return add(cell_assignment(shape, cell, CellChange::restore), is_guess ? std::nullopt : cell.written,
+                   cell.expires);
     }
 
     Status add(const WholeImage& whole, const WholeImage* primary) {
@@ -146,7 +134,9 @@ struct UndoRow {
         return ok();
     }
 
-    Status remove(const CellImage& cell) { return add(cell_removal(shape, cell), cell.written, 0); }
+    Status remove(const CellImage& cell) {
+        return add(cell_assignment(shape, cell, CellChange::remove), cell.written, 0);
+    }
 
     /// A deleted counter would ignore later updates.
     Status remove(const WholeImage& whole) {

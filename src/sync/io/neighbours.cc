@@ -4,8 +4,6 @@
 #include <compare>
 #include <span>
 
-#include <fmt/format.h>
-
 #include "sync/io/row_stream.h"
 #include "sync/throttle/page_size.h"
 
@@ -57,18 +55,8 @@ Question from_first_to_last(const TableShape& shape, ElementTimes times, std::sp
         const TokenRange tokens{TokenRange::of(run.front().token).start, run.back().token};
         return {shape.select_range(tokens, times, ""), shape.range_values(tokens)};
     }
-    const auto& columns = shape.clustering();
-    const bool descending = columns.back().descending;
-    const auto& least = descending ? run.back() : run.front();
-    const auto& most = descending ? run.front() : run.back();
     Question question{shape.select_partition(times), shape.key_values(run.front().partition, {})};
-    for (std::size_t i = 0; i + 1 < columns.size(); ++i) {
-        question.text += fmt::format(" AND {} = ?", cql::quote_identifier(columns[i].name));
-        question.values.emplace_back(run.front().clustering[i]);
-    }
-    question.text += fmt::format(" AND {0} >= ? AND {0} <= ?", cql::quote_identifier(columns.back().name));
-    question.values.emplace_back(least.clustering.back());
-    question.values.emplace_back(most.clustering.back());
+    question.text += shape.between(run.front(), run.back(), shape.clustering().size() - 1, question.values);
     return question;
 }
 

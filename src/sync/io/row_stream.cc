@@ -248,9 +248,7 @@ std::vector<RowStream::Piece> RowStream::divide(const Piece& whole) const {
         for (auto& slice : whole.slice.divide(*shape_, kPieces))
             parts.push_back(piece(&whole, whole.tokens, whole.partition, std::move(slice)));
         // A SELECT by clustering columns shows them with a row only.
-        const bool has_statics = std::ranges::any_of(
-            shape_->columns(), [](const auto& column) { return column.kind == cql::ColumnKind::static_; });
-        if (whole.slice.is_whole() && has_statics && !parts.empty()) {
+        if (whole.slice.is_whole() && shape_->has_statics() && !parts.empty()) {
             parts.push_back(piece(&whole, whole.tokens, whole.partition, {}));
             parts.back().only_statics = true;
         }

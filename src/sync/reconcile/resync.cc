@@ -128,9 +128,7 @@ Task<Status> repair_row(Work* work, ShapePtr shape, OwedResync order) {
     RowKey key;
     key.token = cql::murmur3_token(order.partition_key);
     key.partition = std::move(order.partition_key);
-    const bool has_statics = std::ranges::any_of(
-        shape->columns(), [](const auto& column) { return column.kind == cql::ColumnKind::static_; });
-    if (has_statics) {
+    if (shape->has_statics()) {
         auto statics = key;
         statics.is_static = true;
         AWAIT_OK(repair_key(work, shape, std::move(statics)));

@@ -119,15 +119,7 @@ std::string ElementLookup::select_rows() {
     auto text = " FROM " + shape_->cql_name() + shape_->where(first.is_static || !is_one_row_);
     bind(shape_->key_values(first.partition, is_one_row_ ? first.clustering : std::vector<Bytes>()));
     if (is_one_row_) return text + " LIMIT 1";
-    const auto differing = shared_parts_ - 1;
-    for (std::size_t i = 0; i < differing; ++i) {
-        text += fmt::format(" AND {} = ?", cql::quote_identifier(shape_->clustering()[i].name));
-        values_.emplace_back(first.clustering[i]);
-    }
-    const auto& column = shape_->clustering()[differing];
-    values_.emplace_back((column.descending ? last : first).clustering[differing]);
-    values_.emplace_back((column.descending ? first : last).clustering[differing]);
-    return text + fmt::format(" AND {0} >= ? AND {0} <= ?", cql::quote_identifier(column.name));
+    return text + shape_->between(first, last, shared_parts_ - 1, values_);
 }
 
 Status ElementLookup::date(const cql::Row& row, CellImage& element, std::int64_t now_seconds) const {

@@ -53,18 +53,9 @@ std::weak_ordering order_of(const TableShape& shape, const CellImage& a, const C
     return a.element <=> b.element;
 }
 
-const cql::DataType& value_type(const TableShape& shape, const CellImage& cell) {
-    const auto& type = *shape.column(cell.column).type;
-    if (!cell.is_element) return type;
-    if (type.kind == cql::TypeKind::map) return *type.elements[1];
-    if (type.kind == cql::TypeKind::udt)
-        return *type.elements[static_cast<std::size_t>(load_be<std::int16_t>(cell.element.data()))];
-    return *type.elements[0];  // sets: the value is empty on both sides
-}
-
 std::optional<DifferenceKind> compare_cells(const TableShape& shape, const CellImage& p, const CellImage& s,
                                             DiffLimits limits) {
-    if (p.value != s.value && !cql::equal_values(value_type(shape, p), BytesView(p.value), BytesView(s.value)))
+    if (p.value != s.value && !cql::equal_values(shape.value_type(p), BytesView(p.value), BytesView(s.value)))
         return DifferenceKind::value;
     if (!p.written || !s.written) return std::nullopt;
     const bool may_be_later = s.written > p.written ? s.written <= limits.later_until : p.written <= limits.switched_at;

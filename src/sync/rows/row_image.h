@@ -20,6 +20,8 @@ struct CellImage {
     Bytes value;                          ///< empty for sets
     std::optional<std::int64_t> written;  ///< microseconds; nothing: the cluster does not show it
     std::int64_t expires = 0;             ///< seconds since 1970; 0: never, or not shown
+    /// Requires an element of a UDT.
+    std::size_t field() const { return static_cast<std::size_t>(load_be<std::int16_t>(element.data())); }
     bool operator==(const CellImage&) const = default;
 };
 

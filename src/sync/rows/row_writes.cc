@@ -5,6 +5,7 @@
 #include <map>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "cql/types/elements.h"
 #include "cql/types/scalars.h"
@@ -22,12 +23,8 @@ constexpr std::size_t kMostKnown = 8;
 /// Characters that a statement gets room for at once.
 constexpr std::size_t kUsualText = 256;
 
-std::string quoted(const cql::ColumnDef& column) {
-    return cql::quote_identifier(column.name);
-}
-
 std::string field_name(const cql::DataType& udt, const CellImage& cell) {
-    return cql::quote_identifier(udt.field_names[static_cast<std::size_t>(load_be<std::int16_t>(cell.element.data()))]);
+    return cql::quote_identifier(udt.field_names[cell.field()]);
 }
 
 void add_ttl(Write& write, std::int64_t expires, std::int64_t now_seconds) {
@@ -101,6 +98,14 @@ Write update_of(const TableShape& shape, const RowKey& key, const Life& life, co
     return write;
 }
 
+/// `values` are those of the markers in `what`.
+Write deletion_of(const TableShape& shape, const RowKey& key, const std::vector<std::string>& what,
+                  std::vector<cql::Cell> values, std::int64_t timestamp) {
+    append_key(shape, key, values);
+    return {fmt::format("DELETE {} FROM {}{}", fmt::join(what, ", "), shape.cql_name(), shape.where(key.is_static)),
+            std::move(values), timestamp};
+}
+
 struct LivingCell {
     Life life;
     const CellImage* cell;
@@ -109,8 +114,7 @@ struct LivingCell {
 /// By their lives, the earliest first. Mostly a row has one; a collection may have as many as elements.
 std::vector<std::pair<Life, Group>> grouped(std::vector<LivingCell> cells) {
     std::vector<std::pair<Life, Group>> groups;
-    if (!std::ranges::is_sorted(cells, {}, &LivingCell::life))
-        std::ranges::stable_sort(cells, {}, &LivingCell::life);
+    if (!std::ranges::is_sorted(cells, {}, &LivingCell::life)) std::ranges::stable_sort(cells, {}, &LivingCell::life);
     for (auto next = cells.begin(); next != cells.end();) {
         const auto end = std::ranges::upper_bound(next, cells.end(), next->life, {}, &LivingCell::life);
         auto& group = groups.emplace_back(next->life, Group()).second;
@@ -236,24 +240,20 @@ std::vector<Write> plan_deletes(const TableShape& shape, const RowKey& key, cons
     for (const auto& [timestamp, group] : groups) {
         for (std::size_t begin = 0; begin < group.size(); begin += kMaxDeletionsPerStatement) {
             const auto end = std::min(group.size(), begin + kMaxDeletionsPerStatement);
-            Write write;
-            write.timestamp = timestamp;
-            std::string what;
+            std::vector<std::string> what;
+            std::vector<cql::Cell> values;
             for (std::size_t i = begin; i < end; ++i) {
-                const auto& column = shape.column(group[i]->column);
-                what += what.empty() ? "" : ", ";
-                what += quoted(column);
+                const auto& type = *shape.column(group[i]->column).type;
+                auto& name = what.emplace_back(shape.quoted(group[i]->column));
                 if (!group[i]->is_element) continue;
-                if (column.type->kind == cql::TypeKind::udt) {
-                    what += "." + field_name(*column.type, *group[i]);
+                if (type.kind == cql::TypeKind::udt) {
+                    name += "." + field_name(type, *group[i]);
                 } else {
-                    what += "[?]";
-                    write.values.emplace_back(group[i]->element);
+                    name += "[?]";
+                    values.emplace_back(group[i]->element);
                 }
             }
-            append_key(shape, key, write.values);
-            write.text = fmt::format("DELETE {} FROM {}{}", what, shape.cql_name(), shape.where(key.is_static));
-            writes.push_back(std::move(write));
+            writes.push_back(deletion_of(shape, key, what, std::move(values), timestamp));
         }
     }
     return writes;
@@ -300,7 +300,7 @@ Result<std::vector<ListRun>> list_runs(const TableShape& shape, const WholeImage
 Write plan_list_write(const TableShape& shape, const RowKey& key, std::size_t column, const ListRun& run, ListWrite how,
                       WriteTimes times) {
     Write write;
-    const auto name = quoted(shape.column(column));
+    const auto& name = shape.quoted(column);
     const auto set = how == ListWrite::append    ? fmt::format("{0} = {0} + ?", name)
                      : how == ListWrite::prepend ? fmt::format("{0} = ? + {0}", name)
                                                  : name + " = ?";
@@ -318,29 +318,18 @@ std::vector<Write> plan_list_deletes(const TableShape& shape, const RowKey& key,
     // From the back, so that the places of those that remain to be deleted stay what they are.
     for (auto end = first + count; end > first;) {
         const auto begin = std::max(first, end - std::min(end, kMaxDeletionsPerStatement));
-        Write write;
-        write.timestamp = timestamp;
-        std::string what;
+        std::vector<cql::Cell> places;
         // Within a statement too: Cassandra counts places as they are after the deletions before.
-        for (auto place = end; place-- > begin;) {
-            what += (what.empty() ? "" : ", ") + quoted(shape.column(column)) + "[?]";
-            write.values.emplace_back(cql::encode_int(static_cast<std::int32_t>(place)));
-        }
-        append_key(shape, key, write.values);
-        write.text = fmt::format("DELETE {} FROM {}{}", what, shape.cql_name(), shape.where(key.is_static));
-        writes.push_back(std::move(write));
+        for (auto place = end; place-- > begin;) places.emplace_back(cql::encode_int(static_cast<std::int32_t>(place)));
+        const std::vector what(places.size(), shape.quoted(column) + "[?]");
+        writes.push_back(deletion_of(shape, key, what, std::move(places), timestamp));
         end = begin;
     }
     return writes;
 }
 
 Write plan_column_delete(const TableShape& shape, const RowKey& key, std::size_t column, std::int64_t timestamp) {
-    Write write;
-    write.text =
-        fmt::format("DELETE {} FROM {}{}", quoted(shape.column(column)), shape.cql_name(), shape.where(key.is_static));
-    append_key(shape, key, write.values);
-    write.timestamp = timestamp;
-    return write;
+    return deletion_of(shape, key, {shape.quoted(column)}, {}, timestamp);
 }
 
 Write plan_counter_shards(const TableShape& shape, const RowKey& key, const std::vector<CounterChange>& changes,
@@ -351,8 +340,7 @@ Write plan_counter_shards(const TableShape& shape, const RowKey& key, const std:
     Write write;
     std::string set;
     for (const auto& change : changes) {
-        set += fmt::format("{}{} = SCYLLA_COUNTER_SHARD_LIST(?)", set.empty() ? "" : ", ",
-                           quoted(shape.column(change.column)));
+        set += fmt::format("{}{} = SCYLLA_COUNTER_SHARD_LIST(?)", set.empty() ? "" : ", ", shape.quoted(change.column));
         // list<tuple<int, uuid, bigint, bigint>>: type of the shard, its id, its clock, its value
         Bytes value;
         Writer out(value);
@@ -377,7 +365,7 @@ Write plan_counter_change(const TableShape& shape, const RowKey& key, const std:
     Write write;
     std::string set;
     for (const auto& change : changes) {
-        set += fmt::format("{0}{1} = {1} + ?", set.empty() ? "" : ", ", quoted(shape.column(change.column)));
+        set += fmt::format("{0}{1} = {1} + ?", set.empty() ? "" : ", ", shape.quoted(change.column));
         write.values.emplace_back(cql::encode_bigint(change.delta));
     }
     append_key(shape, key, write.values);

@@ -296,6 +296,19 @@ std::vector<cql::Cell> TableShape::key_values(BytesView partition, const std::ve
     return values;
 }
 
+std::string TableShape::between(const RowKey& first, const RowKey& last, std::size_t differing,
+                                std::vector<cql::Cell>& values) const {
+    std::string text;
+    for (std::size_t i = 0; i < differing; ++i) {
+        text += fmt::format(" AND {} = ?", sync::quoted(clustering_[i]));
+        values.emplace_back(first.clustering[i]);
+    }
+    const auto& column = clustering_[differing];
+    values.emplace_back((column.descending ? last : first).clustering[differing]);
+    values.emplace_back((column.descending ? first : last).clustering[differing]);
+    return text + fmt::format(" AND {0} >= ? AND {0} <= ?", sync::quoted(column));
+}
+
 bool TableShape::in_scope(const cql::Row& row) const {
     if (tenant_in_ == TenantIn::nothing) return true;
     const auto cell = tenant_in_ == TenantIn::columns ? row[tenant_name_] : row[tenant_at_];
@@ -495,14 +508,17 @@ std::string TableShape::key_text(const RowKey& key) const {
     return out;
 }
 
+const cql::DataType& TableShape::value_type(const CellImage& cell) const {
+    const auto& type = *columns_[cell.column].type;
+    if (!cell.is_element) return type;
+    return type.kind == cql::TypeKind::udt ? *type.elements[cell.field()] : *type.elements.back();
+}
+
 std::string TableShape::cell_name(const CellImage& cell) const {
     const auto& column = columns_[cell.column];
     if (!cell.is_element) return column.name;
     const auto& type = *column.type;
-    if (type.kind == cql::TypeKind::udt) {
-        const auto field = static_cast<std::size_t>(load_be<std::int16_t>(cell.element.data()));
-        return column.name + "." + type.field_names[field];
-    }
+    if (type.kind == cql::TypeKind::udt) return column.name + "." + type.field_names[cell.field()];
     return fmt::format("{}[{}]", column.name, cql::to_text(*type.elements[0], BytesView(cell.element)));
 }
 
@@ -517,18 +533,8 @@ std::string value_text(const cql::DataType& type, BytesView value) {
 }
 
 std::string TableShape::cell_text(const CellImage& cell) const {
-    const auto& type = *columns_[cell.column].type;
-    std::string out;
-    if (!cell.is_element) {
-        out = value_text(type, cell.value);
-    } else if (type.kind == cql::TypeKind::map) {
-        out = value_text(*type.elements[1], cell.value);
-    } else if (type.kind == cql::TypeKind::udt) {
-        out = value_text(*type.elements[static_cast<std::size_t>(load_be<std::int16_t>(cell.element.data()))],
-                         cell.value);
-    } else {
-        out = "present";
-    }
+    const bool is_of_set = cell.is_element && columns_[cell.column].type->kind == cql::TypeKind::set;
+    auto out = is_of_set ? "present" : value_text(value_type(cell), cell.value);
     if (cell.written) out += fmt::format(" written {}", *cell.written);
     if (cell.expires != 0) out += fmt::format(" expires {}", cell.expires);
     return out;

@@ -33,7 +33,8 @@ class TableShape {
     /// `other` is the table on the other cluster; columns that it lacks or has otherwise are left out (check_schema()
     /// names them). Errc::conflict when the keys differ.
     static Result<std::shared_ptr<const TableShape>> make(const cql::Table& table, const cql::Table& other,
-                                                          const routing::Scope& scope, const routing::TenantColumns& tenant_column);
+                                                          const routing::Scope& scope,
+                                                          const routing::TenantColumns& tenant_column);
 
     const std::string& cql_name() const { return name_; }
     const cql::Table& table() const { return table_; }
@@ -46,6 +47,9 @@ class TableShape {
     /// Static and regular columns.
     const std::vector<cql::ColumnDef>& columns() const { return columns_; }
     const cql::ColumnDef& column(std::size_t index) const { return columns_[index]; }
+    bool has_statics() const { return has_statics_; }
+    /// Of CellImage::value, which is empty for the element of a set.
+    const cql::DataType& value_type(const CellImage& cell) const;
 
     /// Whether the tenant column is the whole partition key, so that each tenant of the scope is one partition.
     bool tenants_are_partitions() const { return tenants_are_partitions_; }
@@ -86,6 +90,10 @@ class TableShape {
                                       std::size_t more = 0) const;
     /// " WHERE k = ? AND c = ?" for writes and reads of one row.
     const std::string& where(bool partition_only) const { return partition_only ? where_partition_ : where_row_; }
+    /// " AND c = ? AND d >= ? AND d <= ?" for the rows from `first` to `last`, which differ from clustering column
+    /// `differing` on. Appends the values.
+    std::string between(const RowKey& first, const RowKey& last, std::size_t differing,
+                        std::vector<cql::Cell>& values) const;
     /// "k, c", and the name of one column, as statements say them.
     const std::string& key_names() const { return key_names_; }
     const std::string& quoted(std::size_t column) const { return quoted_[column]; }

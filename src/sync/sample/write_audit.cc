@@ -23,9 +23,7 @@ Suspects rows_of(const WriteSample& sample, const TableShape& shape) {
     auto rows = std::make_shared<std::vector<Suspect>>();
     const auto& row = sample.row;
     const auto token = cql::murmur3_token(row.partition_key);
-    if (std::ranges::any_of(shape.columns(),
-                            [](const auto& column) { return column.kind == cql::ColumnKind::static_; }))
-        rows->emplace_back().key = {token, row.partition_key, true, {}};
+    if (shape.has_statics()) rows->emplace_back().key = {token, row.partition_key, true, {}};
     if (row.clustering.size() == shape.clustering().size())
         rows->emplace_back().key = {token, row.partition_key, false, row.clustering};
     return rows;
