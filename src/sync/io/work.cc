@@ -75,12 +75,17 @@ bool Work::holds_back(const OwedResync& row) const {
     return options.evidence.losses->holds_back(pair.scope_id, {row.keyspace, row.table}, token);
 }
 
-Task<bool> Work::goes_on(const Error& error, std::size_t attempt, WaitNote::Wait* wait) {
-    const bool waits_it_out = options.note != nullptr && classify(error) == Failure::passing;
-    if (!waits_it_out && attempt >= options.attempts) co_return false;
-    if (attempt > 2) wait->say("client requests have not drained: " + error.what);
-    co_await sleep(Millis(100), &stop);  // between attempts
-    co_return true;
+Task<Status> Work::drain(Drain call, PlacePtr place, WaitNote::Wait* wait) {
+    for (std::size_t attempt = 1;; ++attempt) {
+        if (stop.requested()) co_return fail(Errc::cancelled, "stopped");
+        auto draining = (pair.traffic.*call)(pair.scope_id, place, soon());
+        auto drained = co_await std::move(draining);
+        if (drained) co_return drained;
+        const bool waits_it_out = is_job() && classify(drained.error()) == Failure::passing;
+        if (!waits_it_out && attempt >= options.attempts) co_return drained;
+        if (attempt > 2) wait->say("client requests have not drained: " + drained.error().what);
+        co_await sleep(Millis(100), &stop);  // between attempts
+    }
 }
 
 Task<Status> Work::settle(PlacePtr place, std::vector<OwedResync> rows) {
@@ -91,13 +96,8 @@ Task<Status> Work::settle(PlacePtr place, std::vector<OwedResync> rows) {
 
 Task<Status> Work::settle_requests(PlacePtr place) {
     WaitNote::Wait wait(options.note);
-    for (std::size_t attempt = 1;; ++attempt) {
-        if (stop.requested()) co_return fail(Errc::cancelled, "stopped");
-        auto settled = co_await pair.traffic.settle(pair.scope_id, place, soon());
-        if (settled) co_return settled;
-        const bool again = co_await goes_on(settled.error(), attempt, &wait);
-        if (!again) co_return settled;
-    }
+    auto settled = co_await drain(&LiveTraffic::settle, std::move(place), &wait);
+    co_return settled;
 }
 
 RangeLock::Range Work::range_of(const TableShape& shape, const TokenRange& tokens) const {
@@ -148,14 +148,7 @@ Task<void> Work::owed_paid(std::vector<OwedResync> rows) {
 
 Task<Status> Work::under_hold(PlacePtr place, std::function<Task<Status>()> body) {
     WaitNote::Wait wait(options.note);
-    for (std::size_t attempt = 1;; ++attempt) {
-        if (stop.requested()) co_return fail(Errc::cancelled, "stopped");
-        auto held = co_await pair.traffic.hold(pair.scope_id, place, soon());
-        if (held) break;
-        // A switch, or a request that takes its time: nothing is held now, so trying again costs nobody.
-        const bool again = co_await goes_on(held.error(), attempt, &wait);
-        if (!again) co_return held;
-    }
+    AWAIT_OK(drain(&LiveTraffic::hold, place, &wait));
     auto done = co_await body();
     co_await pair.traffic.release(pair.scope_id, place);
     co_return done;

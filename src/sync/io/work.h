@@ -82,8 +82,10 @@ class Work {
     Task<Status> under_hold(PlacePtr place, std::function<Task<Status>()> body);
 
   private:
-    /// Whether to try again what requests under way did not let happen.
-    Task<bool> goes_on(const Error& error, std::size_t attempt, WaitNote::Wait* wait);
+    using Drain = Task<Status> (LiveTraffic::*)(routing::ScopeId, PlacePtr, Deadline);
+    /// Repeats a settle or a hold that a switch or a slow request did not let happen. Nothing is held in between, so
+    /// that costs nobody.
+    Task<Status> drain(Drain call, PlacePtr place, WaitNote::Wait* wait);
     RangeLock::Range range_of(const TableShape& shape, const TokenRange& tokens) const;
     Task<void> owed_paid(std::vector<OwedResync> rows);
 };
