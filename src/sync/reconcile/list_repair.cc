@@ -51,8 +51,7 @@ Task<Result<bool>> is_overtaken(RowComparer* rows, ShapePtr shape, const RowKey*
     const auto& owes_resync = rows->work.options.owes_resync;
     if (!owes_resync || list == nullptr) co_return false;
     if (owes_resync({shape->table().keyspace, shape->table().name, key->partition})) co_return true;
-    const auto again = std::make_shared<std::vector<Suspect>>(1);
-    again->front().key = *key;
+    const auto again = suspects_of({*key});
     AWAIT_OK(rows->read_both(shape, again));
     const auto* now = whole_of(image_or_nothing(again->front().primary), list->column);
     co_return now == nullptr || now->value != list->value;

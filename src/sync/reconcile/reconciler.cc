@@ -32,8 +32,7 @@ Task<Status> Reconciler::examine(ShapePtr shape, std::vector<RowKey> keys) {
         auto examined = co_await examine_counters(std::move(shape), std::move(keys));
         co_return examined;
     }
-    auto pending = std::make_shared<std::vector<Suspect>>();
-    for (auto& key : keys) pending->push_back({std::move(key), {}, {}, {}, 0});
+    const auto pending = suspects_of(std::move(keys));
     auto confirmed = std::make_shared<std::vector<Suspect>>();
 
     for (int round = 0; round < kConfirmRounds && !pending->empty(); ++round) {
@@ -101,8 +100,7 @@ Task<Status> Reconciler::examine_counters(ShapePtr shape, std::vector<RowKey> ke
 Task<Result<bool>> Reconciler::follow(ShapePtr shape, RowKey key) {
     ASSERT(!work_.is_job());
     if (rows_.fix != Fix::repair || shape->table().is_counter) co_return false;
-    auto row = std::make_shared<std::vector<Suspect>>();
-    row->push_back({std::move(key), {}, {}, {}, 0});
+    const auto row = suspects_of({std::move(key)});
     const auto& suspect = row->front();
     {
         const auto guard = rows_.lock_rows(*shape, row);

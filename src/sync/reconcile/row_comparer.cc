@@ -44,6 +44,12 @@ bool is_hidden(const Suspect& suspect, const CellDifference& difference) {
 
 }  // namespace
 
+Suspects suspects_of(std::vector<RowKey> keys) {
+    auto suspects = std::make_shared<std::vector<Suspect>>();
+    for (auto& key : keys) suspects->emplace_back().key = std::move(key);
+    return suspects;
+}
+
 const RowImage& image_or_nothing(const std::optional<RowImage>& image) {
     static const RowImage nothing;
     return image ? *image : nothing;

@@ -37,6 +37,8 @@ struct Suspect {
 };
 using Suspects = std::shared_ptr<std::vector<Suspect>>;
 
+/// Nothing of them is read yet.
+Suspects suspects_of(std::vector<RowKey> keys);
 /// An absent row has no columns.
 const RowImage& image_or_nothing(const std::optional<RowImage>& image);
 /// The row as the journal names it.

@@ -7,16 +7,6 @@
 
 namespace penumbra::sync {
 
-namespace {
-
-Suspects suspects_of(std::vector<RowKey> keys) {
-    auto suspects = std::make_shared<std::vector<Suspect>>();
-    for (auto& key : keys) suspects->emplace_back().key = std::move(key);
-    return suspects;
-}
-
-}  // namespace
-
 Confirmer::Confirmer(const WatchedClusters& clusters, routing::ScopeId id, const ReplayScope& scope,
                      WorkOptions options, const AskJournal& ask_journal, StopSignal& stop)
     : work_(clusters.pair_of(id, scope), std::move(options), stop),
