@@ -289,12 +289,17 @@ Task<Status> CellRepair::force(ShapePtr shape, Suspect* suspect) {
 Task<Status> CellRepair::force_at(ShapePtr shape, Suspect* suspect, std::int64_t now) {
     const auto& key = suspect->key;
     auto to = std::make_shared<std::vector<KeyedWrite>>();
+    const auto add = [&](std::vector<Write> writes) {
+        for (auto& one : writes) to->push_back({shape, key, std::move(one)});
+    };
+    const auto all_at = [&](std::int64_t timestamp) {
+        auto at = times(*shape, key);
+        at.all = timestamp;
+        return at;
+    };
     // The primary's cell, at a time that wins on the shadow. The primary keeps its own time: see DiffLimits.
     const auto raise = [&](const CellImage& cell, std::int64_t at) {
-        auto at_that = times(*shape, key);
-        at_that.all = std::max(at, cell.written.value_or(at));
-        for (auto& one : plan_writes(*shape, key, {&cell}, Marker::none, at_that).writes)
-            to->push_back({shape, key, std::move(one)});
+        add(plan_writes(*shape, key, {&cell}, Marker::none, all_at(std::max(at, cell.written.value_or(at)))).writes);
     };
     std::vector<std::pair<const WholeImage*, const WholeImage*>> lists;
     bool surplus = false;
@@ -307,35 +312,25 @@ Task<Status> CellRepair::force_at(ShapePtr shape, Suspect* suspect, std::int64_t
         switch (difference.kind) {
             case DifferenceKind::missing: {
                 // A deletion stands on the shadow that the primary never saw.
-                auto at_now = times(*shape, key);
-                at_now.all = now;
+                const auto at_now = all_at(now);
                 note_guessed_marker(*shape, *suspect, at_now);
-                for (auto& one : plan_writes(*shape, key, {}, Marker::by_insert, at_now).writes)
-                    to->push_back({shape, key, std::move(one)});
+                add(plan_writes(*shape, key, {}, Marker::by_insert, at_now).writes);
                 for (const auto& cell : suspect->primary->cells) raise(cell, now);
                 // The static columns have no marker: if they are all lists, nothing else creates their row.
                 for (const auto& whole : suspect->primary->wholes) lists.emplace_back(&whole, nullptr);
                 break;
             }
-            case DifferenceKind::extra: {
-                auto at_now = times(*shape, key);
-                at_now.all = now;
-                for (auto& one : plan_deletes(*shape, key, all_cells(*suspect->shadow), at_now))
-                    to->push_back({shape, key, std::move(one)});
+            case DifferenceKind::extra:
+                add(plan_deletes(*shape, key, all_cells(*suspect->shadow), all_at(now)));
                 for (const auto& whole : suspect->shadow->wholes) lists.emplace_back(nullptr, &whole);
                 surplus = !key.is_static;
                 break;
-            }
             case DifferenceKind::absent:
                 raise(*difference.primary, now);
                 break;
-            case DifferenceKind::unexpected: {
-                auto at_now = times(*shape, key);
-                at_now.all = now;
-                for (auto& one : plan_deletes(*shape, key, {difference.shadow}, at_now))
-                    to->push_back({shape, key, std::move(one)});
+            case DifferenceKind::unexpected:
+                add(plan_deletes(*shape, key, {difference.shadow}, all_at(now)));
                 break;
-            }
             case DifferenceKind::write_time:
                 // A table with CDC has refused the primary's own time. A time in the future cannot be lowered.
                 if (!difference.is_conflict()) raise(*difference.primary, now);
@@ -352,10 +347,8 @@ Task<Status> CellRepair::force_at(ShapePtr shape, Suspect* suspect, std::int64_t
                 break;
         }
     }
-    if (const auto* late = newest_late_cell(differences)) {
-        for (auto& one : plan_hidden_expiries(work_.options.evidence, *shape, *suspect, *late, times(*shape, key)))
-            to->push_back({shape, key, std::move(one)});
-    }
+    if (const auto* late = newest_late_cell(differences))
+        add(plan_hidden_expiries(work_.options.evidence, *shape, *suspect, *late, times(*shape, key)));
     for (const auto& one : *to) work_.raise_floor(key, one.write.timestamp.value_or(0));
     work_.pass_strays(*to);
     AWAIT_OK(work_.to.write_all(to));
