@@ -13,14 +13,6 @@ namespace penumbra::proxy {
 
 namespace {
 
-constexpr bool names_every_reason_in_order() {
-    for (std::size_t i = 0; i < kNotCompared.size(); ++i) {
-        if (static_cast<std::size_t>(kNotCompared[i].why) != i || kNotCompared[i].because.empty()) return false;
-    }
-    return kNotCompared.back().why == NotCompared::cluster_away;
-}
-static_assert(names_every_reason_in_order());
-
 /// Whether the term, or one within it, calls a function of one of these names.
 template <std::size_t N>
 bool calls(const cql::Term& term, const std::array<std::string_view, N>& names) {

@@ -12,6 +12,13 @@ std::string_view to_string(ReadResult result) {
     return enum_name(result);
 }
 
+ENUM_NAMES(NotCompared, not_shadowed, system_table, not_understood, view, serial, traced, later_page, changing_value,
+           write_time, json, nearest, masked, unordered_limit, aggregate, large, busy, cluster_away);
+static_assert(kEnumNames<NotCompared>.size() == kNotComparedCount);
+std::string_view to_string(NotCompared why) {
+    return enum_name(why);
+}
+
 void Pauses::answered(SteadyTime asked, SteadyTime answered) {
     if (answered - asked <= kLong) return;
     const bool is_new = count_ == 0 || asked > until_;
@@ -81,9 +88,9 @@ void ReadReports::collect(metrics::MetricWriter& out) const {
     for (const auto result : kReadResults)
         out.counter("penumbra_shadow_reads_total", "Client reads that were sent to both clusters, by result.",
                     all_.results[static_cast<std::size_t>(result)], {{"result", to_string(result)}});
-    for (const auto& reason : kNotCompared)
+    for (const auto& [why, name] : kEnumNames<NotCompared>)
         out.counter("penumbra_shadow_reads_skipped_total", "Sampled reads that were not compared, by reason.",
-                    not_compared_[static_cast<std::size_t>(reason.why)], {{"reason", reason.name}});
+                    not_compared_[static_cast<std::size_t>(why)], {{"reason", name}});
     for (const auto side : {routing::Side::source, routing::Side::target}) {
         const auto& cluster = all_.clusters[static_cast<std::size_t>(side)];
         const metrics::Labels labels{{"cluster", routing::to_string(side)}};

@@ -101,7 +101,7 @@ class ReadReports {
     std::set<routing::ScopeId> copied_;
     std::map<routing::ScopeId, Figures> scopes_;
     Figures all_;  ///< since the start: counters do not fall
-    std::array<std::uint64_t, kNotCompared.size()> not_compared_{};
+    std::array<std::uint64_t, kNotComparedCount> not_compared_{};
 };
 
 }  // namespace penumbra::proxy

@@ -31,7 +31,7 @@ std::string why_not(std::string_view text, bool one_partition = true, const cql:
     asked.table = &table;
     asked.one_partition = one_partition;
     const auto why = why_not_compared(asked);
-    return why ? std::string(kNotCompared[static_cast<std::size_t>(*why)].name) : "";
+    return why ? std::string(to_string(*why)) : "";
 }
 
 TEST(WhyNotCompared, GoesByWhatTheStatementAsks) {
