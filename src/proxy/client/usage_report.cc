@@ -69,11 +69,10 @@ bool is_passing(std::string_view message) {
 }  // namespace
 
 void report_refusal(Usage& usage, const Plan& plan, Incident incident) {
-    const auto& schema = plan.router->schema();
-    if (!schema || is_passing(incident.detail)) return;
+    if (is_passing(incident.detail)) return;
     incident.detail = without_values(incident.detail);
     for (const auto& part : plan.parts) {
-        const auto* table = schema->table(part.keyspace, part.table);
+        const auto* table = plan.table_of(part);
         if (!table) continue;
         incident.shape = part.shape;
         incident.table = {part.keyspace, table->is_view ? table->base : table->name};

@@ -23,9 +23,8 @@ std::optional<NotCompared> reason_to_skip(const ClientRequest& request, const cq
     const auto& plan = *request.pieces.front().plan;
     if (plan.parts.size() != 1) return NotCompared::system_table;
     const auto& part = plan.parts.front();
-    const auto& schema = plan.router->schema();
     ReadAsked asked{statement};
-    asked.table = schema ? schema->table(part.keyspace, part.table) : nullptr;
+    asked.table = plan.table_of(part);
     asked.is_system = routing::is_system_keyspace(part.keyspace);
     asked.one_partition = one_partition;
     asked.consistency = request.parameters.consistency;

@@ -19,10 +19,9 @@ void note_restricted_columns(const cql::Statement& select, PlanPart& part) {
 
 bool may_be_closed(const Plan& plan) {
     const auto& closures = plan.router->closures();
-    const auto& schema = plan.router->schema();
     const auto names_part = [&](const routing::ClosedTable& closed) {
         return std::ranges::any_of(plan.parts, [&](const PlanPart& part) {
-            const auto* table = schema ? schema->table(part.keyspace, part.table) : nullptr;
+            const auto* table = plan.table_of(part);
             return (closed.keyspace.empty() || closed.keyspace == part.keyspace) &&
                    (closed.table.empty() || closed.table == part.table || (table && closed.table == table->base));
         });
@@ -33,9 +32,8 @@ bool may_be_closed(const Plan& plan) {
 std::string_view closure_of(const Plan& plan, const cql::ValuesView& values) {
     const auto& closures = plan.router->closures();
     if (closures.empty() || INJECT("proxy.forget_closures")) return {};
-    const auto& schema = plan.router->schema();
     for (const auto& part : plan.parts) {
-        const auto* table = schema ? schema->table(part.keyspace, part.table) : nullptr;
+        const auto* table = plan.table_of(part);
         for (const auto& route : routes_of(part, values)) {
             auto why = closures.refusal(part.keyspace, part.table, route, part.restricted);
             if (why.empty() && table && table->is_view) why = closures.refusal(part.keyspace, table->base, route);

@@ -154,7 +154,7 @@ void add_part(const Statement& statement, const ValueFinder& finder, std::string
     part.routes = &plan.router->table(part.keyspace, part.table);
     part.table_key = sync::table_key(part.keyspace, part.table);
     if (plan.is_select && !plan.router->closures().empty()) note_restricted_columns(statement, part);
-    const auto* table = plan.router->schema() ? plan.router->schema()->table(part.keyspace, part.table) : nullptr;
+    const auto* table = plan.table_of(part);
     if (const auto* base = table && plan.is_select ? plan.router->schema()->base_of_cdc_log(*table) : nullptr) {
         // A log is read where its stream ids come from, whatever the patterns of a migration say of its name.
         part.routes = &plan.router->table("system_distributed", {});

@@ -193,6 +193,11 @@ struct Plan {
     std::vector<TtlObservation> observations_of_ttl;
     /// See sync::Footprint. A bound null may remove from any written column.
     sync::ColumnSet written_columns = 0, removed_columns = 0;
+
+    /// Null if the router's schema lacks the table.
+    const cql::Table* table_of(const PlanPart& part) const {
+        return router->schema() ? router->schema()->table(part.keyspace, part.table) : nullptr;
+    }
 };
 /// Of one shard: plans and what holds them never leave the shard that made them, so counting needs no atomics.
 using PlanPtr = boost::local_shared_ptr<const Plan>;

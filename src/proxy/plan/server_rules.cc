@@ -68,7 +68,7 @@ void plan_transaction(const cql::Statement& statement, std::string_view keyspace
         }
         part.routes = &plan.router->table(part.keyspace, part.table);
         part.table_key = sync::table_key(part.keyspace, part.table);
-        part.is_unknown = !plan.router->schema() || !plan.router->schema()->table(part.keyspace, part.table);
+        part.is_unknown = plan.table_of(part) == nullptr;
         plan.unknown_table |= part.is_unknown;
         plan.parts.push_back(std::move(part));
     }

@@ -156,9 +156,8 @@ bool ClientRequest::is_of_one_partition() const {
 bool ClientRequest::may_touch(const sync::Place& place, Bytes& scratch) const {
     for (const auto& piece : pieces) {
         if (piece.plan->parts.empty()) return true;  // its tables are unknown
-        const auto& schema = piece.plan->router->schema();
         for (const auto& part : piece.plan->parts) {
-            const auto* table = is_read() && schema ? schema->table(part.keyspace, part.table) : nullptr;
+            const auto* table = is_read() ? piece.plan->table_of(part) : nullptr;
             if (table != nullptr && table->is_view && place.is_of(part.keyspace, table->base)) return true;
             if (!place.is_of(part.keyspace, part.table)) continue;
             const auto partition = token_of(part, piece.values, scratch);
@@ -172,9 +171,8 @@ bool ClientRequest::touch(const sync::WatchedRows& rows, Bytes& scratch) const {
     bool is_watched = false;
     for (const auto& piece : pieces) {
         if (piece.plan->parts.empty()) return rows.touch_all();
-        const auto& schema = piece.plan->router->schema();
         for (const auto& part : piece.plan->parts) {
-            const auto* table = is_read() && schema ? schema->table(part.keyspace, part.table) : nullptr;
+            const auto* table = is_read() ? piece.plan->table_of(part) : nullptr;
             is_watched |= table != nullptr && table->is_view
                               ? rows.touch(part.keyspace, table->base, std::nullopt)
                               : rows.touch(part.keyspace, part.table, token_of(part, piece.values, scratch));

@@ -112,8 +112,7 @@ class DemandFinder {
 Amounts demands_of(const ClientRequest& request, const Piece& piece, const cql::Statement& whole,
                    const PlanPart& part) {
     Amounts found;
-    const auto& schema = piece.plan->router->schema();
-    const auto* table = schema ? schema->table(part.keyspace, part.table) : nullptr;
+    const auto* table = piece.plan->table_of(part);
     if (!table || routing::is_system_keyspace(part.keyspace)) return found;
     const ValueFinder finder(whole, piece.plan->repeated_names.get());
     DemandFinder demands(finder, piece.values, *table, found);

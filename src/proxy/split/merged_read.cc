@@ -32,6 +32,10 @@ const PlanPart& read_part(const SplitRequest& request) {
     return request.pieces.front().plan->parts.front();
 }
 
+const cql::Table* read_table(const SplitRequest& request) {
+    return request.pieces.front().plan->table_of(read_part(request));
+}
+
 std::vector<routing::Route> read_routes(const SplitRequest& request) {
     return routes_of(read_part(request), request.pieces.front().values);
 }
@@ -42,22 +46,18 @@ bool has_two_primaries(const SplitRequest& request) {
     return std::ranges::adjacent_find(routes, std::not_equal_to(), primary) != routes.end();
 }
 
-bool lacks_schema_change(const SplitRequest& request, Side side) {
-    const auto& part = read_part(request);
-    const auto& schema = request.pieces.front().plan->router->schema();
-    const auto* table = schema ? schema->table(part.keyspace, part.table) : nullptr;
-    return request.shard.context().owed_schema->concerns(side, part.keyspace,
-                                                         table && table->is_view ? table->base : part.table);
-}
-
 sync::Rows rows_read_by(const SplitRequest& request) {
     const auto& part = read_part(request);
-    const auto& schema = request.pieces.front().plan->router->schema();
-    const auto* table = schema ? schema->table(part.keyspace, part.table) : nullptr;
+    const auto* table = read_table(request);
     const bool is_view = table != nullptr && table->is_view;
     sync::Rows rows{part.keyspace, is_view ? table->base : part.table};
     if (!is_view) append_partition_key(part, request.pieces.front().values, rows.partition_key);
     return rows;
+}
+
+bool lacks_schema_change(const SplitRequest& request, Side side) {
+    const auto rows = rows_read_by(request);
+    return request.shard.context().owed_schema->concerns(side, rows.keyspace, rows.table);
 }
 
 /// Whether a write to the read's rows timed out on `side` while that was the primary. It may have arrived there after
@@ -151,10 +151,7 @@ bool may_have_skipped_write(const SplitRequest& request, Side side, SteadyTime s
 Task<SplitResponse> read_one_cluster(SplitRequest* request, Side side) {
     const auto is_elsewhere = [side](const routing::Route& route) { return routing::primary_of(route.phase) != side; };
     if (std::ranges::any_of(read_routes(*request), is_elsewhere) && !INJECT("proxy.read_unchecked_shadow")) {
-        const auto& part = read_part(*request);
-        const auto& schema = request->pieces.front().plan->router->schema();
-        const auto* table = schema ? schema->table(part.keyspace, part.table) : nullptr;
-        auto refusal = co_await refusal_to_read(request, table, routing::other(side));
+        auto refusal = co_await refusal_to_read(request, read_table(*request), routing::other(side));
         if (refusal) co_return SplitResponse{std::move(*refusal)};
     }
     const auto sent = request->send(side, copy_of(request->frame.whole));
@@ -410,8 +407,7 @@ class PageMerger {
 Result<MergeQuery> plan_merge(const SplitRequest& request) {
     const auto& piece = request.pieces.front();
     const auto& router = *piece.plan->router;
-    const auto* table =
-        router.schema() ? router.schema()->table(read_part(request).keyspace, read_part(request).table) : nullptr;
+    const auto* table = read_table(request);
     if (!table) return fail(Errc::not_found, "the table is unknown");
     const auto select = piece.parse();
     const auto tenant_column = router.tenant_column_of(table->keyspace, table->name);

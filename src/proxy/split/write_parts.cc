@@ -117,8 +117,7 @@ WritePart& WriteParts::add_to(const Routed& route, const Child& child, const std
     const auto on_source = request_.shard.context().cluster(Side::source).schema();
     part.bypasses_source |= routing::primary_of(route.phase) == Side::target && on_source &&
                             on_source->table(child.plan.keyspace, child.plan.table) == nullptr;
-    const auto& schema = request_.pieces.front().plan->router->schema();
-    const auto* table = schema ? schema->table(child.plan.keyspace, child.plan.table) : nullptr;
+    const auto* table = request_.pieces.front().plan->table_of(child.plan);
     if (table) part.tables.insert(table);
     auto guard =
         is_repeatable_ && table ? guard_lists(child.statement, *table, child.binder, edits, storage_) : std::nullopt;
