@@ -45,7 +45,7 @@ std::shared_ptr<const CellRemoval> cell_removal_of(const cql::Statement& stateme
     if (statement.complete && writes_only_statics(statement, table)) return nullptr;
     CellRemoval removal;
     removal.default_ttl = table.default_ttl;
-    if (statement.with.ttl) removal.ttl = finder.term(statement.with.ttl, *cql::scalar(cql::TypeKind::int_), "[ttl]");
+    removal.ttl = part.ttl;
     removal.removes_always =
         !is_update || !statement.complete || (statement.with.ttl && !removal.ttl) ||
         std::ranges::any_of(statement.assignments, [&table](const auto& one) { return removes(one, table); });

@@ -9,15 +9,14 @@
 
 namespace penumbra::proxy {
 
-bool is_key_only_insert(const cql::Table& table, const cql::Statement& statement, const PlanPart& part) {
-    return statement.kind == cql::StatementKind::insert && !statement.json && statement.row_understood &&
-           !part.key.empty() && part.clustering.size() == table.clustering().size() &&
-           statement.assignments.size() == part.key.size() + part.clustering.size();
-}
-
-KeyOnlyInsertPtr key_only_insert(const cql::Table& table, const PlanPart& part, std::optional<ValueSource> ttl) {
-    auto made = std::make_shared<KeyOnlyInsert>();
-    auto& text = made->text;
+std::shared_ptr<const std::string> key_only_insert(const cql::Statement& statement, const cql::Table& table,
+                                                   const PlanPart& part) {
+    const bool is_key_only = statement.kind == cql::StatementKind::insert && !statement.json &&
+                             statement.row_understood && !part.key.empty() &&
+                             part.clustering.size() == table.clustering().size() &&
+                             statement.assignments.size() == part.key.size() + part.clustering.size();
+    if (!is_key_only || (statement.with.ttl && !part.ttl)) return nullptr;
+    std::string text;
     text.append("INSERT INTO ").append(cql::quote_identifier(part.keyspace)).append(".");
     text.append(cql::quote_identifier(part.table)).append(" (");
     std::string markers;
@@ -28,10 +27,8 @@ KeyOnlyInsertPtr key_only_insert(const cql::Table& table, const PlanPart& part, 
         }
     }
     text.append(") VALUES (").append(markers).append(")");
-    if (ttl) text.append(" USING TTL ?");
-    made->ttl = std::move(ttl);
-    made->default_ttl = table.default_ttl;
-    return made;
+    if (part.ttl) text.append(" USING TTL ?");
+    return std::make_shared<const std::string>(std::move(text));
 }
 
 bool append_key_only_row(sync::Acceptance accepted, const PlanPart& part, const cql::ValuesView& values,
@@ -43,8 +40,8 @@ bool append_key_only_row(sync::Acceptance accepted, const PlanPart& part, const 
         return value.has_value();
     };
     const bool binds_row = std::ranges::all_of(part.key, bind) && std::ranges::all_of(part.clustering, bind);
-    if (!binds_row || (part.key_only->ttl && !bind(*part.key_only->ttl))) return false;
-    return append_row_statement(accepted, part, values, part.key_only->text, cells, timestamp, out);
+    if (!binds_row || (part.ttl && !bind(*part.ttl))) return false;
+    return append_row_statement(accepted, part, values, *part.key_only, cells, timestamp, out);
 }
 
 bool append_row_statement(sync::Acceptance accepted, const PlanPart& part, const cql::ValuesView& values,
@@ -70,8 +67,8 @@ bool append_row_statement(sync::Acceptance accepted, const PlanPart& part, const
 
 std::optional<sync::OwedResync> key_only_order(const PlanPart& part, const cql::ValuesView& values,
                                                std::optional<cql::Consistency> first_read, std::int64_t now_seconds) {
-    auto ttl = part.key_only->default_ttl;
-    if (const auto& given = part.key_only->ttl) {
+    auto ttl = part.default_ttl.value_or(0);
+    if (const auto& given = part.ttl) {
         const auto bound = given->in(values);
         const auto seconds = bound ? cql::decode_int(*bound) : Result<std::int32_t>(0);
         ttl = seconds ? seconds.value() : 0;

@@ -12,13 +12,13 @@
 
 namespace penumbra::proxy {
 
-/// Whether the statement INSERTs a row that is its key alone.
-bool is_key_only_insert(const cql::Table& table, const cql::Statement& statement, const PlanPart& part);
-/// PlanPart::key_only of such a statement.
+/// For a statement that INSERTs a row that is its key alone: its text without the condition, which binds the partition
+/// key, the clustering columns and PlanPart::ttl. Null for any other, and if only a server can evaluate the TTL.
 ///
 /// No SELECT shows how long such a row lives, so a resync can only guess it (sync::RowMarkers). A lock is a row like
 /// that: INSERT .. IF NOT EXISTS USING TTL. Its statement says it, so the shadow is owed that before the resync.
-KeyOnlyInsertPtr key_only_insert(const cql::Table& table, const PlanPart& part, std::optional<ValueSource> ttl);
+std::shared_ptr<const std::string> key_only_insert(const cql::Statement& statement, const cql::Table& table,
+                                                   const PlanPart& part);
 
 /// Appends what the shadow is owed for such a part: the same row without the condition, at `timestamp`. False, and
 /// nothing appended: the request does not bind all of it.

@@ -56,15 +56,6 @@ Mirroring mirroring_of(const Statement& statement, const cql::Table* table) {
     return worst;
 }
 
-KeyOnlyInsertPtr key_only_of(const Statement& statement, const ValueFinder& finder, const cql::Table& table,
-                             const PlanPart& part) {
-    if (!is_key_only_insert(table, statement, part)) return nullptr;
-    const auto& ttl = statement.with.ttl;
-    if (!ttl) return key_only_insert(table, part, std::nullopt);
-    auto seconds = finder.term(ttl, *cql::scalar(cql::TypeKind::int_), "[ttl]");
-    return seconds ? key_only_insert(table, part, std::move(seconds)) : nullptr;
-}
-
 ElementChange element_change_of(const Statement& statement, const cql::Table& table) {
     const auto is_changed = [&](const cql::ColumnDef& column) {
         if (!column.type->is_multi_cell()) return false;
@@ -101,14 +92,12 @@ void add_columns(const Statement& statement, const cql::Table* table, Plan& plan
     plan.written_columns |= plan.removed_columns;
 }
 
-void add_ttl_observations(const Statement& statement, const ValueFinder& finder, const cql::Table& table,
-                          const PlanPart& part, Plan& plan) {
+void add_ttl_observations(const Statement& statement, const cql::Table& table, const PlanPart& part, Plan& plan) {
     using Kind = sync::Observation::Kind;
-    const bool is_of_marker = part.key_only && part.key_only->ttl;
+    const bool is_of_marker = part.key_only && part.ttl;
     if (!is_of_marker && !writes_collection_with_ttl(statement, table)) return;
     plan.observations_of_ttl.push_back(
-        {finder.term(statement.with.ttl, *cql::scalar(cql::TypeKind::int_), "[ttl]"),
-         {is_of_marker ? Kind::marker_ttl : Kind::collection_ttl, table.keyspace, table.name}});
+        {part.ttl, {is_of_marker ? Kind::marker_ttl : Kind::collection_ttl, table.keyspace, table.name}});
 }
 
 void add_observations(const Statement& statement, const ValueFinder& finder, const cql::Table& table, Plan& plan) {
@@ -197,9 +186,9 @@ void add_part(const Statement& statement, const ValueFinder& finder, std::string
             });
         if (plan.is_conditional && std::ranges::any_of(phases, routing::waits_for_shadow))
             plan.read_back = plan.parts.empty() ? read_back_of(statement, *table, part, finder) : nullptr;
-        part.key_only = key_only_of(statement, finder, *table, part);
+        part.key_only = key_only_insert(statement, *table, part);
         plan.inserts_key_only |= part.key_only != nullptr;
-        add_ttl_observations(statement, finder, *table, part, plan);
+        add_ttl_observations(statement, *table, part, plan);
         part.element_change = element_change_of(statement, *table);
         if (plan.is_conditional) part.collection_effect = collection_effect(statement, *table, part, finder);
         part.deletes_rows = statement.kind == cql::StatementKind::delete_ && statement.deletions.empty();

@@ -31,14 +31,6 @@ enum class Mirroring : std::uint8_t {
     resync,  ///< not sent; the rows are read back from the primary (conditions, volatile functions, list elements)
 };
 
-/// An INSERT of key columns alone, without its condition: see key_only_insert().
-struct KeyOnlyInsert {
-    std::string text;  ///< binds the partition key, the clustering columns and the TTL
-    std::optional<ValueSource> ttl;
-    std::int32_t default_ttl = 0;  ///< of the table, where it gives none
-};
-using KeyOnlyInsertPtr = std::shared_ptr<const KeyOnlyInsert>;
-
 /// See collection_effect().
 struct CollectionEffect {
     std::string text;
@@ -88,7 +80,7 @@ struct PlanPart {
     std::vector<ValueSource> key;  ///< the partition key's columns in order; empty when the text does not say all
     /// The clustering columns in order; empty when the text does not say all.
     std::vector<ValueSource> clustering;
-    KeyOnlyInsertPtr key_only;  ///< null for most
+    std::shared_ptr<const std::string> key_only;  ///< null for most: see key_only_insert()
     /// By Side: where its rows are. Looked up by the shard that made the plan, which alone uses it.
     mutable cluster::TableRoutePtr place[2];
     std::optional<ValueList> tenant_list;  ///< in place of `tenant`
