@@ -47,8 +47,8 @@ Task<void> answer_virtual(ShardServices* shard, ClientPtr client, std::int16_t s
                                    side,
                                    Deadline::in(Shard::here().clock(), shard->options().request_timeout),
                                    told(*shard, frame)};
-    auto select = std::make_unique<VirtualSelect>(std::move(setting), std::move(frame), std::move(text));
-    auto answer = co_await VirtualSelect::run(std::move(select));
+    VirtualSelect select(std::move(setting), std::move(frame), std::move(text));
+    auto answer = co_await select.run();
     if (!answer) {
         const auto& error = answer.error();
         const auto code = error.code == Errc::server        ? static_cast<cql::ErrorCode>(error.detail)

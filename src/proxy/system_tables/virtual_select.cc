@@ -66,22 +66,11 @@ cql::RowsView VirtualAnswer::view() const {
             metadata.global = {columns[0].keyspace, columns[0].table};
         }
     }
-    return {std::move(metadata), static_cast<std::int32_t>(rows.size()), cells};
+    return {std::move(metadata), row_count, cells};
 }
 
 VirtualSelect::VirtualSelect(Setting setting, Bytes frame, std::string text)
     : setting_(std::move(setting)), frame_(std::move(frame)), statement_(std::move(text)) {}
-
-Task<Result<VirtualAnswer>> VirtualSelect::run(std::unique_ptr<VirtualSelect> self) {
-    auto answer = co_await self->select();
-    if (answer) {
-        Writer out(answer.value().cells);
-        for (const auto& row : answer.value().rows) {
-            for (const auto& cell : row) cql::write_value(out, cql::view_of(cell));
-        }
-    }
-    co_return answer;
-}
 
 Status VirtualSelect::read_request() {
     TRY(const auto frame, cql::view_frame(frame_, cql::Direction::request));
@@ -99,7 +88,7 @@ Status VirtualSelect::read_request() {
     return ok();
 }
 
-Task<Result<VirtualAnswer>> VirtualSelect::select() {
+Task<Result<VirtualAnswer>> VirtualSelect::run() {
     CO_TRY(read_request());
     const auto& statement = *statement_;
     table_ = setting_.schema->table("system", statement.table.name);
@@ -159,9 +148,11 @@ Task<Result<VirtualAnswer>> VirtualSelect::select() {
         end = start + static_cast<std::size_t>(page);
         answer.paging_state = paging_state_after(end, *groups[end - 1].front());
     }
+    Writer out(answer.cells);
     for (auto at = start; at < end; ++at) {
-        AWAIT_VALUE(auto row, output_row(&groups[at]));
-        answer.rows.push_back(std::move(row));
+        AWAIT_VALUE(const auto row, output_row(&groups[at]));
+        for (const auto& cell : row) cql::write_value(out, cql::view_of(cell));
+        ++answer.row_count;
     }
     answer.columns = columns_;
     if (statement.select_json)

@@ -33,7 +33,7 @@ inline auto refuse_select(cql::ErrorCode code, std::string what) {
 struct VirtualAnswer {
     Bytes frame;  ///< if not empty, nothing else counts
     std::vector<cql::Column> columns;
-    std::vector<cql::MemoryRow> rows;
+    std::int32_t row_count = 0;
     std::optional<Bytes> paging_state;
     std::optional<cql::Uuid> tracing_id;
     std::vector<std::string> warnings;  ///< the primary's
@@ -73,7 +73,7 @@ class VirtualSelect {
     VirtualSelect(Setting setting, Bytes frame, std::string text);
 
     /// Errc::server has the error code for the client in its detail.
-    static Task<Result<VirtualAnswer>> run(std::unique_ptr<VirtualSelect> self);
+    Task<Result<VirtualAnswer>> run();
 
   private:
     /// One column of the result: a column of the table, or an expression.
@@ -84,7 +84,6 @@ class VirtualSelect {
     };
     using Known = std::map<const cql::Term*, cql::TypedCell>;
 
-    Task<Result<VirtualAnswer>> select();
     Status read_request();
     /// Which metadata the rows bring, by what the client knows and asked for.
     void describe(VirtualAnswer& answer) const;
