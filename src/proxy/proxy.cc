@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "sync/io/requester.h"
+
 namespace penumbra::proxy {
 
 Proxy::Proxy(ProxyContext& context, std::vector<Shard*> shards) : context_(context) {
@@ -67,16 +69,12 @@ void Proxy::post_to_shards(const ShardVisit& visit) {
     }
 }
 
-Task<Status> Proxy::await_shards(ShardWait wait) {
+Task<Status> Proxy::await_shards(const ShardWait& wait) {
     std::vector<Task<Status>> waits;
     for (auto& one : shards_)
         waits.push_back(
             run_on<Status>(*one.shard, [slot = &one, wait] { return wait_on_shard(slot->proxy.get(), wait); }));
-    const auto ended = co_await when_all(std::move(waits));
-    for (const auto& status : ended) {
-        if (!status) co_return status;
-    }
-    co_return ok();
+    return sync::all_succeed(std::move(waits));
 }
 
 Task<void> Proxy::stop(Deadline by) {
@@ -253,7 +251,7 @@ Task<Status> Proxy::settle(routing::ScopeId scope, sync::PlacePtr place, Deadlin
     // The followers come first, because one of their writes may go on here.
     if (context_.followers != nullptr) AWAIT_OK(context_.followers->settle(scope, place, by));
     ShardWait wait = [scope, place, by](ProxyShard* proxy) { return proxy->drains().settle(scope, place, by); };
-    auto settled = co_await await_shards(std::move(wait));
+    auto settled = co_await await_shards(wait);
     co_return settled;
 }
 
@@ -311,7 +309,7 @@ Task<Status> Proxy::pause(std::vector<routing::ScopeId> scopes, routing::Side lo
         co_await std::move(recalling);
     }
     ShardWait wait = [scopes, lost, grace](ProxyShard* proxy) { return proxy->drains().pause(scopes, lost, grace); };
-    auto paused = co_await await_shards(std::move(wait));
+    auto paused = co_await await_shards(wait);
     co_return paused;
 }
 
@@ -444,7 +442,7 @@ Task<Status> Proxy::hold(routing::ScopeId scope, sync::PlacePtr place, Deadline 
         co_await std::move(recalling);
         held = co_await followers->settle(scope, place, by);
     }
-    if (held) held = co_await await_shards(std::move(hold_place));
+    if (held) held = co_await await_shards(hold_place);
     if (taken == Taken::alone) starved_holds_.record(*place, Shard::here().clock().now());
     if (!held) co_await release(scope, place);
     co_return held;
@@ -481,7 +479,7 @@ Task<Status> Proxy::hold(routing::ScopeId scope, Deadline by) {
         holds_.at(scope).since = Clock::system().now();
     }
     ShardWait hold_gate = [scope, by](ProxyShard* proxy) { return proxy->drains().hold(scope, by); };
-    auto held = co_await await_shards(std::move(hold_gate));
+    auto held = co_await await_shards(hold_gate);
     if (!held) co_await release(scope);
     co_return held;
 }

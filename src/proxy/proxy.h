@@ -96,7 +96,7 @@ class Proxy final : public DataPlane {
     /// Does not wait for the shards.
     void post_to_shards(const ShardVisit& visit);
     /// Runs `wait` on all shards at once, and returns the first error.
-    Task<Status> await_shards(ShardWait wait);
+    Task<Status> await_shards(const ShardWait& wait);
     std::optional<FleetPart> fleet_part() const;
 
     struct PerShard {

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "base/inject.h"
+#include "sync/io/requester.h"
 
 namespace penumbra::proxy {
 
@@ -115,11 +116,8 @@ Task<Status> Drains::settle_all(std::vector<ScopeId> scopes, Deadline by) {
     const RequestFilter any = [](const Exchange& exchange) { return !exchange.request().flags.is_shared; };
     drains.reserve(scopes.size());
     for (const auto scope : scopes) drains.push_back(drain_gate(&shard_.gate(scope), any, by));
-    auto drained = co_await when_all(std::move(drains));
-    for (auto& one : drained) {
-        CO_TRY(std::move(one));
-    }
-    co_return ok();
+    auto drained = co_await sync::all_succeed(std::move(drains));
+    co_return drained;
 }
 
 Task<Status> Drains::hold(ScopeId scope, Deadline by) {
