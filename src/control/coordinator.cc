@@ -217,7 +217,8 @@ std::optional<sync::ReplayScope> Coordinator::auditable_scope(routing::ScopeId s
         return std::nullopt;
     const auto shadow = routing::other(found->primary);
     const auto& owed = surroundings_.owed;
-    if (owed.of(shadow, scope).set_aside > 0 || owed.delays_switch_for(scope) || owed.batch_delay(shadow, scope))
+    if (owed.of(shadow, scope).set_aside > 0 || owed.delays_switch_for(scope) ||
+        owed.follow_ups().batch_delay(shadow, scope))
         return std::nullopt;
     return found;
 }

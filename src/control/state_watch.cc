@@ -147,7 +147,8 @@ void StateWatch::see_lost_ttls() {
     auto& observations = *surroundings_.evidence.observations;
     // It asks under the lock of the observations, so a write that comes meanwhile adds its observation again.
     observations.erase_if([&](const sync::Observation& one) {
-        return one.kind == sync::Observation::Kind::unsent_ttls && !surroundings_.owed.has_unsent_ttls(now);
+        return one.kind == sync::Observation::Kind::unsent_ttls &&
+               !surroundings_.owed.key_only_ends().has_unsent_ttls(now);
     });
     for (const auto& [loss, last_expiry] : observations.of_table(sync::Observation::Kind::lost_ttls, {}, {})) {
         const auto* migration = book_.find(loss.scope);
@@ -157,7 +158,7 @@ void StateWatch::see_lost_ttls() {
                                                      tables_with_locks(observations, migration->scope)});
         }
         observations.erase(loss);
-        surroundings_.owed.forget_lost_ttls(loss.scope);
+        surroundings_.owed.key_only_ends().forget_losses(loss.scope);
     }
 }
 

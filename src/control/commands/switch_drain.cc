@@ -92,9 +92,8 @@ Task<void> SwitchDrain::await_pending() {
 /// it.
 Task<bool> SwitchDrain::await_batches(Deadline by) {
     if (force_ || INJECT("control.switch_ignores_batches")) co_return true;
-    const auto& owed = surroundings_.owed;
-    const auto are_complete = [&] { return !owed.batch_delay(*move_.creditor(), scope_); };
-    const bool in_time = co_await owed.changed().wait_until(by, are_complete, &stop_);
+    const auto are_complete = [&] { return !follow_ups_.batch_delay(*move_.creditor(), scope_); };
+    const bool in_time = co_await surroundings_.owed.changed().wait_until(by, are_complete, &stop_);
     co_return in_time;
 }
 
@@ -102,7 +101,7 @@ Task<bool> SwitchDrain::await_batches(Deadline by) {
 /// such batches are refused until the switch ends, so that no third one can follow.
 Task<void> SwitchDrain::await_list_batches() {
     const auto& clock = Shard::here().clock();
-    const auto delay = [this] { return surroundings_.owed.batch_delay(*move_.creditor(), scope_).value_or(Nanos(0)); };
+    const auto delay = [this] { return follow_ups_.batch_delay(*move_.creditor(), scope_).value_or(Nanos(0)); };
     while (!force_ && !stop_.requested() && !mode_.refuses_list_batches && delay() > Nanos(0)) {
         if (std::exchange(has_awaited_list_batch_, true)) {
             if (INJECT("control.switch_awaits_quiet_batches")) break;
@@ -143,7 +142,7 @@ Task<void> SwitchDrain::refuse_counters() {
 /// further request to their partition. A write that nobody reads until the switch is removed by its follow-up.
 Task<Result<std::size_t>> SwitchDrain::resync_late_rows() {
     if (INJECT("control.switch_ignores_late_writes")) co_return 0;
-    auto late = surroundings_.owed.late_rows(*move_.creditor(), scope_);
+    auto late = follow_ups_.late_rows(*move_.creditor(), scope_);
     const auto resynced = std::exchange(resynced_, {});
     const auto before = std::exchange(watched_, late.empty() ? nullptr : partitions_of(late));
     if (before || watched_) co_await surroundings_.data_plane.watch(scope_, watched_);
@@ -154,8 +153,7 @@ Task<Result<std::size_t>> SwitchDrain::resync_late_rows() {
                 INJECT("control.overlook_reads_of_late_rows"));
     });
     const auto count = wanted.size();
-    auto appending = surroundings_.owed.resync_follow_ups(*move_.creditor(), scope_, std::move(wanted));
-    AWAIT_OK(std::move(appending));
+    AWAIT_OK(follow_ups_.resync_now(*move_.creditor(), scope_, std::move(wanted)));
     resynced_ = std::move(late);
     co_return count;
 }
@@ -232,7 +230,7 @@ Task<Status> SwitchDrain::finish(Deadline by) {
     if (!done || !move_.changes_primary()) co_return done;
     // The gates were asked before the catch-up, and the replay may have added follow-ups.
     const bool awaits_batch =
-        surroundings_.owed.batch_delay(*move_.creditor(), scope_) && !INJECT("control.switch_ignores_batches");
+        follow_ups_.batch_delay(*move_.creditor(), scope_) && !INJECT("control.switch_ignores_batches");
     if (!force_ && (surroundings_.owed.delays_switch_for(scope_) || awaits_batch))
         co_return fail(Errc::conflict,
                        "journal_drained: an unacknowledged write may still be applied; nothing changed, so try again");
@@ -263,7 +261,7 @@ Task<Status> SwitchDrain::hand_over(Deadline by) {
 
 /// A read that is still in flight could see a late write after the resync of its rows.
 Task<void> SwitchDrain::restart_late_reads() {
-    const auto late = surroundings_.owed.late_rows(*move_.creditor(), scope_);
+    const auto late = follow_ups_.late_rows(*move_.creditor(), scope_);
     if (late.empty() || INJECT("control.read_late_write_after_switch")) co_return;
     auto partitions = partitions_of(late);
     co_await surroundings_.data_plane.restart_reads(scope_, std::move(partitions));

@@ -50,6 +50,7 @@ class SwitchDrain {
 
     const CoordinatorOptions& options_;
     const Surroundings& surroundings_;
+    sync::FollowUps& follow_ups_ = surroundings_.owed.follow_ups();
     StopSignal& stop_;
     const routing::ScopeId scope_;
     const Move move_;

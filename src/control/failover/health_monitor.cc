@@ -63,7 +63,7 @@ HealthFacts HealthMonitor::facts_of(const Migration& migration) const {
         facts.dispute = tables_.dispute_of(migration);
         // A restart forgets the count.
         if (with_.evidence.observations->contains(sync::Observation::lost_ttls_of(migration.id)))
-            facts.lost_ttls = std::max<std::uint64_t>(with_.owed.lost_ttls(migration.id), 1);
+            facts.lost_ttls = std::max<std::uint64_t>(with_.owed.key_only_ends().lost(migration.id), 1);
         facts.overdue_expiry = overdue_expiry(migration, with_.evidence, facts.now);
         if (with_.readiness) facts.takeover = takeover_of(migration, takeovers_.last(migration.id));
         if (facts.takeover && !with_.cluster(routing::primary_of(migration.phase)).schema() &&

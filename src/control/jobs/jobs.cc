@@ -77,7 +77,7 @@ bool may_resume_verify(const Migration& migration, VerifyExtent extent, WallMicr
 /// beyond twice the window.
 bool awaits_crashed_write(const Migration& migration, const OwedWrites& owed) {
     const Micros age(Shard::here().clock().wall_micros() - migration.sync.writer_died_at);
-    return std::chrono::abs(age) < owed.late_window() && !INJECT("control.forget_crashed_write");
+    return std::chrono::abs(age) < owed.follow_ups().window() && !INJECT("control.forget_crashed_write");
 }
 
 /// Earlier releases stored only the job's total, `otherwise`.
@@ -420,7 +420,7 @@ std::optional<Jobs::AwaitedWrites> Jobs::awaited_writes(const MoverOrder& order)
     if (order.kind == JobKind::verify && present && awaits_crashed_write(*present, owed_)) {
         const Micros age(clock.wall_micros() - present->sync.writer_died_at);
         return AwaitedWrites{"for writes that were in flight when a proxy stopped", &book_.changed(),
-                             Deadline::in(clock, owed_.late_window() - age)};
+                             Deadline::in(clock, owed_.follow_ups().window() - age)};
     }
     return std::nullopt;
 }
@@ -436,22 +436,23 @@ Task<Status> Jobs::prepare(RunningPtr job, MoverOrder* order) {
     unsettled_until_.erase(scope);
     // A pending write can restore a row whose DELETE the shadow has lost. Before that, neither cluster shows the row.
     const auto began = Shard::here().clock().wall_micros();
+    auto& pending = owed_.follow_ups().rows();
     const auto has_older_writes = [&] {
         const auto* migration = book_.find(scope);
         if (!migration || !migration->sync.is_in_doubt()) return false;
         // So can a logged batch of both primaries, if the DELETE came before the shadowing. No migration owns it.
-        if (owed_.has_unsent(routing::Side::target, routing::kDefaultScope, std::nullopt,
-                             migration->shadow_since.value_or(0)) &&
+        if (pending.has_unsent(routing::Side::target, routing::kDefaultScope, std::nullopt,
+                               migration->shadow_since.value_or(0)) &&
             !INJECT("control.verify_before_older_batch"))
             return true;
         const auto shadow = routing::other(routing::primary_of(migration->phase));
         // The resyncs of a suspect primary wait for this verify.
         if (migration->sync.is_primary_suspect() && !migration->sync.is_partial)
-            return owed_.has_unsent(shadow, scope, std::nullopt, began);
+            return pending.has_unsent(shadow, scope, std::nullopt, began);
         const auto oldest = owed_.of(shadow, scope).oldest_waiting_at;
         return oldest != 0 && oldest <= began;
     };
-    const std::array notifiers{&owed_.changed(), &owed_.unsent_changed(), &book_.changed()};
+    const std::array notifiers{&owed_.changed(), &pending.resynced_changed(), &book_.changed()};
     for (auto seen = Notifier::version_of(notifiers); order->kind == JobKind::verify && has_older_writes();
          seen = Notifier::version_of(notifiers)) {
         if (job->stop_requested) co_return fail(Errc::cancelled, "stopped");
@@ -507,8 +508,9 @@ Task<void> Jobs::run(Jobs* self, RunningPtr job, MoverOrder order) {
     // the rows that such a write may explain.
     const bool leaves_rows = report && (job->record.kind == JobKind::copy || report.value().moving > 0);
     if (leaves_rows && !INJECT("control.copy_half_a_write")) {
-        auto late = self->owed_.late_rows(shadow, job->record.scope);
-        const auto pending = co_await self->owed_.resync_follow_ups(shadow, job->record.scope, std::move(late));
+        auto& follow_ups = self->owed_.follow_ups();
+        auto late = follow_ups.late_rows(shadow, job->record.scope);
+        const auto pending = co_await follow_ups.resync_now(shadow, job->record.scope, std::move(late));
         if (!pending) {
             auto why =
                 fmt::format("a resync after the {} failed: {}", to_string(job->record.kind), pending.error().what);
@@ -520,7 +522,7 @@ Task<void> Jobs::run(Jobs* self, RunningPtr job, MoverOrder order) {
         job->rejected = co_await call_on(self->background_, std::move(read));
     }
     if (report && report.value().unknown_fate > 0)
-        self->unsettled_until_[job->record.scope] = Shard::here().now() + self->owed_.late_window();
+        self->unsettled_until_[job->record.scope] = Shard::here().now() + self->owed_.follow_ups().window();
     if (auto checked = self->check_no_dispute(job->record); report && !checked) report = fail(checked.error());
     if (report) {
         const auto announced = co_await self->store_evidence_(job->record.repair);

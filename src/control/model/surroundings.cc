@@ -15,24 +15,21 @@
 
 namespace penumbra::control {
 
-journal::Owed JournalOwed::of(routing::Side side, routing::ScopeId scope) const {
+journal::Owed OwedWrites::of(routing::Side side, routing::ScopeId scope) const {
     auto owed = journal_.owed_of(stream_of(side), scope.value());
     owed.entries += ranges_.unwritten(stream_of(side), scope);
     return owed;
 }
-journal::Owed JournalOwed::total() const {
+journal::Owed OwedWrites::total() const {
     auto owed = journal_.owed_total();
     owed.entries += ranges_.unwritten();
     return owed;
 }
-std::uint64_t JournalOwed::bytes() const {
-    return journal_.bytes_on_disk();
+Task<Status> OwedWrites::resync_later(routing::Side side, routing::ScopeId scope, sync::OwedResync row) const {
+    return sync::append_at_risk(&journal_, sync::write_stream(side), scope.value(), std::move(row));
 }
-bool JournalOwed::owes_resync(routing::Side side, routing::ScopeId scope, const sync::OwedResync& partition) const {
-    return follow_ups_.rows().awaits_resync(side, scope, partition);
-}
-sync::Drift JournalOwed::drift_of(routing::Side side, routing::ScopeId scope, const sync::OwedResync& row,
-                                  sync::ColumnSet columns, std::int64_t written_at) const {
+sync::Drift OwedWrites::drift_of(routing::Side side, routing::ScopeId scope, const sync::OwedResync& row,
+                                 sync::ColumnSet columns, std::int64_t written_at) const {
     // A TRUNCATE that the shadow has missed is pending as a resync of its table, and leaves higher counters there. It
     // explains no value that was written after it.
     if (INJECT("control.explain_loss_by_older_truncate")) written_at = 0;
@@ -42,32 +39,28 @@ sync::Drift JournalOwed::drift_of(routing::Side side, routing::ScopeId scope, co
     return follow_ups_.rows().drift_of(side, scope, row, columns, of_table);
 }
 
-bool JournalOwed::has_spilled_statements(routing::Side side, routing::ScopeId scope) const {
+bool OwedWrites::has_spilled_statements(routing::Side side, routing::ScopeId scope) const {
     return journal_.spilled(stream_of(side), scope.value()).untagged.has_value();
 }
-bool JournalOwed::has_pending(routing::Side side, routing::ScopeId scope, const sync::OwedResync& row,
-                              std::int64_t appended_by) const {
+bool OwedWrites::has_pending(routing::Side side, routing::ScopeId scope, const sync::OwedResync& row,
+                             std::int64_t appended_by) const {
     return ranges_.unwritten(stream_of(side), scope) > 0 ||
            follow_ups_.rows().has_pending(side, scope, row, appended_by);
 }
-sync::Extent JournalOwed::rejected_rows(routing::Side shadow, routing::ScopeId scope) const {
+sync::Extent OwedWrites::rejected_rows(routing::Side shadow, routing::ScopeId scope) const {
     return sync::rejected_rows(journal_, shadow, scope);
 }
-std::optional<std::int64_t> JournalOwed::late_list_write(routing::Side side, routing::ScopeId scope,
-                                                         const sync::OwedResync& row) const {
-    return follow_ups_.rows().late_list_write(side, scope, row);
-}
-void JournalOwed::forget(routing::Side side, routing::ScopeId scope) {
+void OwedWrites::forget(routing::Side side, routing::ScopeId scope) {
     journal_.forget(stream_of(side), scope.value());
     ranges_.forget(scope);
     for (const auto shadow : routing::kSides) journal_.forget(sync::follow_up_stream(shadow), scope.value());
 }
 
-void JournalOwed::seal(routing::Side side, routing::ScopeId scope) {
+void OwedWrites::seal(routing::Side side, routing::ScopeId scope) {
     journal_.seal(stream_of(side), scope.value());
 }
 
-void JournalOwed::forget(routing::ScopeId scope) {
+void OwedWrites::forget(routing::ScopeId scope) {
     // A cluster may still apply what it did not confirm, and shadowing may begin again before that.
     const auto pending = of(routing::Side::target, scope);
     const bool has_statements = pending.on_disk > pending.tagged(sync::tag::kResync) + pending.set_aside;
@@ -117,8 +110,8 @@ class MoverOf final : public Mover {
 std::optional<Nanos> awaits_unshadowed_write(const Migration& migration, const OwedWrites& owed) {
     if (INJECT("control.forget_unshadowed_write")) return std::nullopt;
     const auto now = Shard::here().clock().wall_micros();
-    const auto left = owed.late_window() - Micros(now - migration.shadow_since.value_or(now));
-    return left > Nanos(0) ? std::min(std::optional(left), owed.unshadowed_for()) : std::nullopt;
+    const auto left = owed.follow_ups().window() - Micros(now - migration.shadow_since.value_or(now));
+    return left > Nanos(0) ? std::min(std::optional(left), owed.follow_ups().unshadowed_for()) : std::nullopt;
 }
 
 bool has_journal_gaps(const OwedWrites& owed, routing::ScopeId scope, routing::Side shadow) {
@@ -127,18 +120,19 @@ bool has_journal_gaps(const OwedWrites& owed, routing::ScopeId scope, routing::S
 }
 
 void ask_journal(const OwedWrites& owed, routing::ScopeId scope, routing::Side shadow, sync::WorkOptions& options) {
+    auto& rows = owed.follow_ups().rows();
     options.oldest_owed = [&owed, shadow, scope] { return owed.of(shadow, scope).oldest_waiting_at; };
-    options.owes_resync = [&owed, shadow, scope](const sync::OwedResync& partition) {
-        return owed.owes_resync(shadow, scope, partition);
-    };
+    options.owes_resync = std::bind_front(&sync::PendingRows::awaits_resync, &rows, shadow, scope);
     // Any spilled statement may be an unconfirmed write of the partition.
-    options.is_undecided = [&owed, shadow, scope](const sync::OwedResync& partition) {
-        return owed.has_spilled_statements(shadow, scope) || owed.owes_resync(shadow, scope, partition);
+    options.is_undecided = [&owed, &rows, shadow, scope](const sync::OwedResync& partition) {
+        return owed.has_spilled_statements(shadow, scope) || rows.awaits_resync(shadow, scope, partition);
     };
     options.has_pending = std::bind_front(&OwedWrites::has_pending, &owed, shadow, scope);
-    options.has_unsent = std::bind_front(&OwedWrites::has_unsent, &owed, shadow, scope);
+    options.has_unsent = std::bind_front(&sync::PendingRows::has_unsent, &rows, shadow, scope);
     options.pending_drift = std::bind_front(&OwedWrites::drift_of, &owed, shadow, scope);
-    options.has_follow_up = std::bind_front(&OwedWrites::has_follow_up, &owed, shadow, scope);
+    options.has_follow_up = [&rows, shadow, scope](const sync::OwedResync& row) {
+        return rows.has_follow_up(shadow, scope, row) || rows.has_follow_up(routing::other(shadow), scope, row);
+    };
     options.replayed = &owed.changed();
 }
 
@@ -269,10 +263,11 @@ MakeMover sync_movers(std::vector<MoverShard> shards, sync::LiveTraffic& traffic
                         unknown_timestamp(order.migration),
                         all_read_since(order.migration)};
         auto options = work;
-        options.late_list_write =
-            std::bind_front(&OwedWrites::late_list_write, &owed, routing::other(primary), order.migration.id);
-        options.resync_later =
-            std::bind_front(&OwedWrites::resync_later, &owed, routing::other(primary), order.migration.id);
+        const auto shadow = routing::other(primary);
+        const auto id = order.migration.id;
+        auto& pending = owed.follow_ups().rows();
+        options.late_list_write = std::bind_front(&sync::PendingRows::late_list_write, &pending, shadow, id);
+        options.resync_later = std::bind_front(&OwedWrites::resync_later, &owed, shadow, id);
         auto scan = scan_options;
         scan.helpers = std::move(helpers);
         scan.checkpoint = order.checkpoint;
@@ -282,17 +277,11 @@ MakeMover sync_movers(std::vector<MoverShard> shards, sync::LiveTraffic& traffic
         const bool is_resumed = !order.checkpoint->tables().empty();
         if (!is_cleanup) note_origin(order, options);
         if (options.may_have_copied_primary) scan.lessor = nullptr;  // A member would not know.
-        const auto copied =
-            options.evidence.observations->copied_side(order.migration.id, order.migration.shadow_since.value_or(0));
+        const auto copied = options.evidence.observations->copied_side(id, order.migration.shadow_since.value_or(0));
         switch (order.kind) {
             case JobKind::copy: {
-                options.owes_resync = [&owed, shadow = routing::other(primary),
-                                       scope = order.migration.id](const sync::OwedResync& partition) {
-                    return owed.owes_resync(shadow, scope, partition);
-                };
-                options.has_gaps = [&owed, shadow = routing::other(primary), scope = order.migration.id] {
-                    return has_journal_gaps(owed, scope, shadow);
-                };
+                options.owes_resync = std::bind_front(&sync::PendingRows::awaits_resync, &pending, shadow, id);
+                options.has_gaps = [&owed, shadow, id] { return has_journal_gaps(owed, id, shadow); };
                 options.repeats_copy = !order.migration.sync.is_partial;
                 auto guesses = unknown_ttls_of(order.migration, options.evidence);
                 if (!is_resumed) pair.unknown_timestamp = begin_guesses(order.migration, guesses);
@@ -319,7 +308,7 @@ MakeMover sync_movers(std::vector<MoverShard> shards, sync::LiveTraffic& traffic
                 verify.work.on_difference = order.on_differences;
                 verify.scan = std::move(scan);
                 verify.interrupted_at = order.interrupted_at;
-                ask_journal(owed, order.migration.id, routing::other(primary), verify.work);
+                ask_journal(owed, id, shadow, verify.work);
                 const auto& sync = order.migration.sync;
                 // The primary is read at ALL too, because one statement may have given both clusters empty replicas.
                 if (order.sample == 1 && std::ranges::any_of(sync.doubts, &Doubt::is_of_replicas) &&

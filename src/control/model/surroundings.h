@@ -128,126 +128,47 @@ class ClusterView {
 /// By Side. For checks that read rows of both clusters, on the control shard.
 using Sessions = std::array<cluster::Session*, 2>;
 
-/// What the journal knows of owed writes. Any thread.
+/// What the journal knows of owed writes. Any thread. A test overrides the virtual methods, over an empty journal.
 class OwedWrites {
-  public:
-    virtual ~OwedWrites() = default;
-    virtual journal::Owed of(routing::Side side, routing::ScopeId scope) const = 0;
-    virtual journal::Owed total() const = 0;
-    virtual std::uint64_t bytes() const = 0;
-    /// Notified when entries have ended.
-    virtual const Notifier& changed() const = 0;
-    /// See sync::FollowUps for these four.
-    virtual std::optional<Nanos> delays_switch_for(routing::ScopeId) const { return std::nullopt; }
-    virtual std::optional<Nanos> batch_delay(routing::Side /*shadow*/, routing::ScopeId) const { return std::nullopt; }
-    virtual std::set<sync::Rows> late_rows(routing::Side /*shadow*/, routing::ScopeId) { return {}; }
-    virtual Task<Status> resync_follow_ups(routing::Side /*shadow*/, routing::ScopeId, std::set<sync::Rows>) {
-        co_return ok();
-    }
-    /// See sync::WorkOptions::resync_later. Any shard.
-    virtual Task<Status> resync_later(routing::Side, routing::ScopeId, sync::OwedResync) const {
-        co_return fail(Errc::unsupported, "there is no journal");
-    }
-    /// See sync::WorkOptions::has_follow_up. Any thread.
-    virtual bool has_follow_up(routing::Side, routing::ScopeId, const sync::OwedResync&) const { return false; }
-    /// How long a cluster may take to apply a write that it did not confirm.
-    virtual Nanos late_window() const { return Nanos(0); }
-    /// See sync::FollowUps.
-    virtual std::optional<Nanos> unshadowed_for() const { return std::nullopt; }
-    virtual std::set<routing::ScopeId> take_lost_follow_ups() { return {}; }
-    virtual const Notifier& follow_up_lost() const { return changed(); }
-    /// See sync::WorkOptions::owes_resync. Any thread.
-    virtual bool owes_resync(routing::Side, routing::ScopeId, const sync::OwedResync&) const { return false; }
-    /// Whether statements are pending whose rows only the disk knows. Any thread.
-    virtual bool has_spilled_statements(routing::Side, routing::ScopeId) const { return false; }
-    /// See sync::WorkOptions::has_pending. Any thread.
-    virtual bool has_pending(routing::Side, routing::ScopeId, const sync::OwedResync&, std::int64_t) const {
-        return false;
-    }
-    /// See sync::PendingRows for these two. Any thread.
-    virtual bool has_unsent(routing::Side, routing::ScopeId, const std::optional<sync::OwedResync>&,
-                            std::int64_t) const {
-        return false;
-    }
-    virtual sync::Drift drift_of(routing::Side, routing::ScopeId, const sync::OwedResync&, sync::ColumnSet,
-                                 std::int64_t) const {
-        return sync::Drift::none;
-    }
-    /// Notified when has_unsent() may have become false without a change of the journal.
-    virtual const Notifier& unsent_changed() const { return changed(); }
-    /// See sync::rejected_rows(). Blocks on the disk.
-    virtual sync::Extent rejected_rows(routing::Side /*shadow*/, routing::ScopeId) const { return {}; }
-    /// See sync::KeyOnlyEnds.
-    virtual std::uint64_t lost_ttls(routing::ScopeId) const { return 0; }
-    virtual void forget_lost_ttls(routing::ScopeId) {}
-    virtual bool has_unsent_ttls(std::int64_t /*now_seconds*/) const { return false; }
-    /// See sync::WorkOptions::late_list_write. Any thread.
-    virtual std::optional<std::int64_t> late_list_write(routing::Side, routing::ScopeId,
-                                                        const sync::OwedResync&) const {
-        return std::nullopt;
-    }
-    /// Drops what is pending for one cluster.
-    virtual void forget(routing::Side side, routing::ScopeId scope) = 0;
-    /// See journal::Journal::seal().
-    virtual void seal(routing::Side, routing::ScopeId) {}
-    virtual void forget(routing::ScopeId scope) = 0;
-};
-
-class JournalOwed final : public OwedWrites {
   public:
     /// Whether the primary has accepted a TRUNCATE or DROP of the table of these rows since then. Any thread.
     using WasCleared = std::function<bool(const sync::OwedResync&, std::int64_t since)>;
 
-    JournalOwed(journal::Journal& journal, sync::RangeOrders& ranges, sync::FollowUps& follow_ups,
-                WasCleared was_cleared)
+    OwedWrites(journal::Journal& journal, sync::RangeOrders& ranges, sync::FollowUps& follow_ups,
+               WasCleared was_cleared)
         : journal_(journal), ranges_(ranges), follow_ups_(follow_ups), was_cleared_(std::move(was_cleared)) {}
-    journal::Owed of(routing::Side side, routing::ScopeId scope) const override;
-    journal::Owed total() const override;
-    std::uint64_t bytes() const override;
-    const Notifier& changed() const override { return journal_.changed(); }
-    std::optional<Nanos> delays_switch_for(routing::ScopeId scope) const override {
+    virtual ~OwedWrites() = default;
+
+    sync::FollowUps& follow_ups() const { return follow_ups_; }
+    sync::KeyOnlyEnds& key_only_ends() const { return ranges_.ends(); }
+
+    virtual journal::Owed of(routing::Side side, routing::ScopeId scope) const;
+    virtual journal::Owed total() const;
+    virtual std::uint64_t bytes() const { return journal_.bytes_on_disk(); }
+    /// Notified when entries have ended.
+    virtual const Notifier& changed() const { return journal_.changed(); }
+    /// See sync::FollowUps for these three.
+    virtual std::optional<Nanos> delays_switch_for(routing::ScopeId scope) const {
         return follow_ups_.delays_switch_for(scope);
     }
-    std::optional<Nanos> batch_delay(routing::Side shadow, routing::ScopeId scope) const override {
-        return follow_ups_.batch_delay(shadow, scope);
-    }
-    std::set<sync::Rows> late_rows(routing::Side shadow, routing::ScopeId scope) override {
-        return follow_ups_.late_rows(shadow, scope);
-    }
-    Task<Status> resync_follow_ups(routing::Side shadow, routing::ScopeId scope, std::set<sync::Rows> late) override {
-        return follow_ups_.resync_now(shadow, scope, std::move(late));
-    }
-    Task<Status> resync_later(routing::Side side, routing::ScopeId scope, sync::OwedResync row) const override {
-        return sync::append_at_risk(&journal_, sync::write_stream(side), scope.value(), std::move(row));
-    }
-    bool has_follow_up(routing::Side side, routing::ScopeId scope, const sync::OwedResync& row) const override {
-        auto& rows = follow_ups_.rows();
-        return rows.has_follow_up(side, scope, row) || rows.has_follow_up(routing::other(side), scope, row);
-    }
-    Nanos late_window() const override { return follow_ups_.window(); }
-    std::optional<Nanos> unshadowed_for() const override { return follow_ups_.unshadowed_for(); }
-    std::set<routing::ScopeId> take_lost_follow_ups() override { return follow_ups_.take_lost(); }
-    const Notifier& follow_up_lost() const override { return follow_ups_.lost_changed(); }
-    bool owes_resync(routing::Side side, routing::ScopeId scope, const sync::OwedResync& partition) const override;
-    bool has_spilled_statements(routing::Side side, routing::ScopeId scope) const override;
+    virtual std::set<routing::ScopeId> take_lost_follow_ups() { return follow_ups_.take_lost(); }
+    virtual const Notifier& follow_up_lost() const { return follow_ups_.lost_changed(); }
+    /// See sync::WorkOptions::resync_later. Any shard.
+    Task<Status> resync_later(routing::Side side, routing::ScopeId scope, sync::OwedResync row) const;
+    /// Whether statements are pending whose rows only the disk knows.
+    bool has_spilled_statements(routing::Side side, routing::ScopeId scope) const;
+    /// See sync::PendingRows for these two. They also count the orders that the disk has not taken.
     bool has_pending(routing::Side side, routing::ScopeId scope, const sync::OwedResync& row,
-                     std::int64_t appended_by) const override;
-    bool has_unsent(routing::Side side, routing::ScopeId scope, const std::optional<sync::OwedResync>& row,
-                    std::int64_t appended_by) const override {
-        return follow_ups_.rows().has_unsent(side, scope, row, appended_by);
-    }
-    const Notifier& unsent_changed() const override { return follow_ups_.rows().resynced_changed(); }
+                     std::int64_t appended_by) const;
     sync::Drift drift_of(routing::Side side, routing::ScopeId scope, const sync::OwedResync& row,
-                         sync::ColumnSet columns, std::int64_t written_at) const override;
-    sync::Extent rejected_rows(routing::Side shadow, routing::ScopeId scope) const override;
-    std::uint64_t lost_ttls(routing::ScopeId scope) const override { return ranges_.ends().lost(scope); }
-    void forget_lost_ttls(routing::ScopeId scope) override { ranges_.ends().forget_losses(scope); }
-    bool has_unsent_ttls(std::int64_t now) const override { return ranges_.ends().has_unsent_ttls(now); }
-    std::optional<std::int64_t> late_list_write(routing::Side side, routing::ScopeId scope,
-                                                const sync::OwedResync& row) const override;
-    void forget(routing::Side side, routing::ScopeId scope) override;
-    void seal(routing::Side side, routing::ScopeId scope) override;
-    void forget(routing::ScopeId scope) override;
+                         sync::ColumnSet columns, std::int64_t written_at) const;
+    /// See sync::rejected_rows(). Blocks on the disk.
+    sync::Extent rejected_rows(routing::Side shadow, routing::ScopeId scope) const;
+    /// Drops what is pending for one cluster.
+    virtual void forget(routing::Side side, routing::ScopeId scope);
+    virtual void forget(routing::ScopeId scope);
+    /// See journal::Journal::seal().
+    void seal(routing::Side side, routing::ScopeId scope);
 
   private:
     journal::Journal& journal_;
@@ -255,6 +176,7 @@ class JournalOwed final : public OwedWrites {
     sync::FollowUps& follow_ups_;
     WasCleared was_cleared_;
 };
+using JournalOwed = OwedWrites;
 
 /// How long a cluster may still apply a write of the migration that timed out while it was not shadowed. Nothing if
 /// none can.

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "control/coordinator.h"
+#include "journal/tests/memory_file_system.h"
 #include "storage/tests/temp_directory.h"
 
 /// The rest of the process, played in memory: for tests of control, admin and the command line.
@@ -118,8 +119,24 @@ class FakeDataPlane final : public proxy::DataPlane {
     std::function<void()> on_hold, on_publish, on_next_pause;
 };
 
-class FakeOwed final : public OwedWrites {
+/// Answers what FakeOwed does not play.
+struct EmptyJournal {
+    static std::unique_ptr<journal::Journal> open_on(journal::MemoryFileSystem& disk) {
+        journal::Options options;
+        options.directory = "/journal";
+        disk.add_directory(options.directory);
+        return journal::Journal::open(options, Clock::system(), disk).value();
+    }
+
+    journal::MemoryFileSystem files;
+    std::unique_ptr<journal::Journal> opened = open_on(files);
+    sync::RangeOrders no_ranges{*opened, 0};
+    sync::FollowUps no_follow_ups{*opened, Nanos(0)};
+};
+
+class FakeOwed final : private EmptyJournal, public OwedWrites {
   public:
+    FakeOwed() : OwedWrites(*opened, no_ranges, no_follow_ups, [](const auto&, auto) { return false; }) {}
     journal::Owed of(routing::Side side, routing::ScopeId scope) const override {
         ++reads;
         const std::lock_guard lock(mutex_);
@@ -141,6 +158,7 @@ class FakeOwed final : public OwedWrites {
         return scope == uncertain ? std::optional<Nanos>(Seconds(30)) : std::nullopt;
     }
     std::set<routing::ScopeId> take_lost_follow_ups() override { return std::exchange(lost_follow_ups, {}); }
+    const Notifier& follow_up_lost() const override { return changed_; }
     void forget(routing::Side side, routing::ScopeId scope) override { set(side, scope, 0); }
     void forget(routing::ScopeId scope) override {
         const std::lock_guard lock(mutex_);

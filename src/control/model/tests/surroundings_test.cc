@@ -14,7 +14,7 @@ using JournalOwedTest = sync::testing::Replaying;
 TEST_F(JournalOwedTest, ARepairTakesASpilledStatementForAnUnconfirmedWrite) {
     window = 1;
     reopen();
-    const JournalOwed owed(*journal, *orders, *follow_ups, [](const auto&, auto) { return false; });
+    const OwedWrites owed(*journal, *orders, *follow_ups, [](const auto&, auto) { return false; });
     sync::WorkOptions work;
     ask_journal(owed, routing::ScopeId(kScope), routing::Side::target, work);
     const auto row = [](int key) { return sync::Rows{"app", "rows", cql::encode_int(key)}; };
@@ -33,7 +33,7 @@ TEST_F(JournalOwedTest, ARepairTakesASpilledStatementForAnUnconfirmedWrite) {
 }
 
 TEST_F(JournalOwedTest, OnlyARangeIsAGapForACopy) {
-    const JournalOwed owed(*journal, *orders, *follow_ups, [](const auto&, auto) { return false; });
+    const OwedWrites owed(*journal, *orders, *follow_ups, [](const auto&, auto) { return false; });
     const auto has_gaps = [&] {
         await_appends();
         return has_journal_gaps(owed, routing::ScopeId(kScope), routing::Side::target);
@@ -49,12 +49,12 @@ TEST_F(JournalOwedTest, OnlyARangeIsAGapForACopy) {
 }
 
 TEST_F(JournalOwedTest, LostTtlsAreForgottenByScope) {
-    JournalOwed owed(*journal, *orders, *follow_ups, [](const auto&, auto) { return false; });
+    const OwedWrites owed(*journal, *orders, *follow_ups, [](const auto&, auto) { return false; });
     const routing::ScopeId one(1), other(2);
     for (const auto scope : {one, other}) orders->ends().lose(scope);
-    owed.forget_lost_ttls(one);
-    EXPECT_EQ(owed.lost_ttls(one), 0U);
-    EXPECT_EQ(owed.lost_ttls(other), 1U);
+    owed.key_only_ends().forget_losses(one);
+    EXPECT_EQ(owed.key_only_ends().lost(one), 0U);
+    EXPECT_EQ(owed.key_only_ends().lost(other), 1U);
 }
 
 }  // namespace
