@@ -135,32 +135,28 @@ Task<Status> Workflow::alter_schema(routing::Side side, std::string statement) {
     co_return done;
 }
 
-control::MakeMover Workflow::movers() {
-    return [this](control::MoverOrder order) {
-        sync::WorkOptions options;
-        options.evidence = evidence_;
-        options.is_changing = [owed = context_.owed_schema](const std::string& keyspace, const std::string& table) {
-            return owed->is_changing(keyspace, table) || owed->is_expected(keyspace, table);
-        };
-        options.awaits_column_drop = [owed = context_.owed_schema](const std::string& keyspace,
-                                                                   const std::string& table) {
-            return owed->is_expected(keyspace, table) && std::ranges::any_of(routing::kSides, [&](routing::Side side) {
-                       return owed->awaits_column_drop(side, {keyspace, table}, 0);
-                   });
-        };
-        options.schema_changes = &context_.owed_schema->changed();
-        options.replayed = &with_.owed.changed();
-        const sync::ScanOptions scan{.scanner = work_->scanner,
-                                     .parallelism = copy_parallelism_,
-                                     .lessor = work_->leases ? work_->leases->new_lessor() : nullptr};
-        order.pace->set_default_rate(copy_rate_);
-        std::vector<control::MoverShard> shards;
-        shards.reserve(sessions_.size());
-        for (std::size_t i = 0; i < sessions_.size(); ++i)
-            shards.push_back({with_.background[i], sessions_[i].source.get(), sessions_[i].target.get()});
-        return control::sync_movers(std::move(shards), with_.proxy, work_->range_lock, with_.owed, options,
-                                    scan)(std::move(order));
+std::unique_ptr<control::Mover> Workflow::make_mover(const control::MoverOrder& order) {
+    sync::WorkOptions options;
+    options.evidence = evidence_;
+    options.is_changing = [owed = context_.owed_schema](const std::string& keyspace, const std::string& table) {
+        return owed->is_changing(keyspace, table) || owed->is_expected(keyspace, table);
     };
+    options.awaits_column_drop = [owed = context_.owed_schema](const std::string& keyspace, const std::string& table) {
+        return owed->is_expected(keyspace, table) && std::ranges::any_of(routing::kSides, [&](routing::Side side) {
+                   return owed->awaits_column_drop(side, {keyspace, table}, 0);
+               });
+    };
+    options.schema_changes = &context_.owed_schema->changed();
+    options.replayed = &with_.owed.changed();
+    const sync::ScanOptions scan{.scanner = work_->scanner,
+                                 .parallelism = copy_parallelism_,
+                                 .lessor = work_->leases ? work_->leases->new_lessor() : nullptr};
+    order.pace->set_default_rate(copy_rate_);
+    std::vector<control::MoverShard> shards;
+    shards.reserve(sessions_.size());
+    for (std::size_t i = 0; i < sessions_.size(); ++i)
+        shards.push_back({with_.background[i], sessions_[i].source.get(), sessions_[i].target.get()});
+    return control::make_sync_mover(order, shards, with_.proxy, work_->range_lock, with_.owed, options, scan);
 }
 
 Task<Status> Workflow::start() {
@@ -175,12 +171,12 @@ Task<Status> Workflow::start() {
     options.journal_quota = settings_.journal_quota().bytes;
     options.disk_is_low = [this](bool low) { context_.range_orders->set_disk_low(low); };
     options.copied = [this](std::set<routing::ScopeId> scopes) { context_.reads->set_copied(std::move(scopes)); };
-    control::Surroundings surroundings{
-        *store_,         with_.proxy,
-        with_.owed,      *with_.views[0],
-        *with_.views[1], *with_.background[0],
-        movers(),        [this](const routing::Scope& scope) { return schema_problems(scope); },
-        fleet_,          evidence_};
+    control::Surroundings surroundings{*store_,         with_.proxy,          with_.owed, *with_.views[0],
+                                       *with_.views[1], *with_.background[0], {}};
+    surroundings.make_mover = std::bind_front(&Workflow::make_mover, this);
+    surroundings.owed_schema = std::bind_front(&Workflow::schema_problems, this);
+    surroundings.others = fleet_;
+    surroundings.evidence = evidence_;
     surroundings.promote = [this](routing::ScopeId scope, routing::Side primary, std::function<bool()> is_wanted) {
         return run_on<Result<sync::Promotion>>(*with_.background[0],
                                                [this, scope, primary, is_wanted = std::move(is_wanted)] {

@@ -110,7 +110,8 @@ class Workflow {
     void note(sync::Finding finding);
     Task<void> stop_sampler();
     Task<Unit> stop_replay();
-    control::MakeMover movers();
+    /// See control::MakeMover.
+    std::unique_ptr<control::Mover> make_mover(const control::MoverOrder& order);
     /// See control::Surroundings.
     Task<void> note_new_tables();
     Task<Result<std::vector<std::string>>> copy_schema(routing::Side to);

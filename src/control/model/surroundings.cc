@@ -237,107 +237,103 @@ void doubt_originals(const Doubts& doubts, const sync::Pair& pair, const sync::E
 
 }  // namespace
 
-MakeMover sync_movers(std::vector<MoverShard> shards, sync::LiveTraffic& traffic, sync::RangeLock& range_lock,
-                      const OwedWrites& owed, sync::WorkOptions work, sync::ScanOptions scan_options) {
-    return [shards = std::move(shards), &traffic, &range_lock, &owed, work,
-            scan_options](MoverOrder order) -> std::unique_ptr<Mover> {
-        const bool is_cleanup = order.kind == JobKind::cleanup;
-        const auto authority = routing::primary_of(order.migration.phase);
-        const auto primary = is_cleanup ? routing::other(authority) : authority;
-        const bool forward = primary == routing::Side::source;
-        std::vector<sync::Helper> helpers;
-        for (const auto& one : shards) {
-            helpers.push_back({one.shard, forward ? *one.source : *one.target, forward ? *one.target : *one.source});
-            if (is_cleanup) helpers.back().to = helpers.back().from;  // it gets no session of the authority
+std::unique_ptr<Mover> make_sync_mover(const MoverOrder& order, const std::vector<MoverShard>& shards,
+                                       sync::LiveTraffic& traffic, sync::RangeLock& range_lock, const OwedWrites& owed,
+                                       sync::WorkOptions options, sync::ScanOptions scan) {
+    const bool is_cleanup = order.kind == JobKind::cleanup;
+    const auto authority = routing::primary_of(order.migration.phase);
+    const auto primary = is_cleanup ? routing::other(authority) : authority;
+    const bool forward = primary == routing::Side::source;
+    std::vector<sync::Helper> helpers;
+    for (const auto& one : shards) {
+        helpers.push_back({one.shard, forward ? *one.source : *one.target, forward ? *one.target : *one.source});
+        if (is_cleanup) helpers.back().to = helpers.back().from;  // it gets no session of the authority
+    }
+    const auto own = helpers.front();
+    helpers.erase(helpers.begin());
+    sync::Pair pair{own.from,
+                    own.to,
+                    traffic,
+                    range_lock,
+                    order.migration.id,
+                    order.migration.scope,
+                    order.tenant_column,
+                    primary,
+                    unknown_timestamp(order.migration),
+                    all_read_since(order.migration)};
+    const auto shadow = routing::other(primary);
+    const auto id = order.migration.id;
+    auto& pending = owed.follow_ups().rows();
+    options.late_list_write = std::bind_front(&sync::PendingRows::late_list_write, &pending, shadow, id);
+    options.resync_later = std::bind_front(&OwedWrites::resync_later, &owed, shadow, id);
+    scan.helpers = std::move(helpers);
+    scan.checkpoint = order.checkpoint;
+    scan.pace = order.pace;
+    scan.sample = order.sample;
+    if (is_cleanup) scan.lessor = nullptr;
+    const bool is_resumed = !order.checkpoint->tables().empty();
+    if (!is_cleanup) note_origin(order, options);
+    if (options.may_have_copied_primary) scan.lessor = nullptr;  // A member would not know.
+    const auto copied = options.evidence.observations->copied_side(id, order.migration.shadow_since.value_or(0));
+    switch (order.kind) {
+        case JobKind::copy: {
+            options.owes_resync = std::bind_front(&sync::PendingRows::awaits_resync, &pending, shadow, id);
+            options.has_gaps = [&owed, shadow, id] { return has_journal_gaps(owed, id, shadow); };
+            options.repeats_copy = !order.migration.sync.is_partial;
+            auto guesses = unknown_ttls_of(order.migration, options.evidence);
+            if (!is_resumed) pair.unknown_timestamp = begin_guesses(order.migration, guesses);
+            if (!INJECT("control.copy_unlisted_guess")) options.copied_side = copied;
+            // Cells keep their timestamps, but a copy would overwrite the shadow's lists and counters.
+            const bool only_adds = order.migration.sync.has_only_copy && !INJECT("control.copy_over_only_copy");
+            if (only_adds) options.treatment = sync::Treatment::add;
+            // A row that the shadow lacks may be one whose deletion the primary has lost.
+            options.saves_additions = only_adds && !INJECT("control.copy_without_undo");
+            if (options.is_preloaded || only_adds) scan.lessor = nullptr;  // A member would not know.
+            return std::make_unique<MoverOf<sync::Copy>>(std::move(guesses), std::move(pair), std::move(options),
+                                                         std::move(scan));
         }
-        const auto own = helpers.front();
-        helpers.erase(helpers.begin());
-        sync::Pair pair{own.from,
-                        own.to,
-                        traffic,
-                        range_lock,
-                        order.migration.id,
-                        order.migration.scope,
-                        order.tenant_column,
-                        primary,
-                        unknown_timestamp(order.migration),
-                        all_read_since(order.migration)};
-        auto options = work;
-        const auto shadow = routing::other(primary);
-        const auto id = order.migration.id;
-        auto& pending = owed.follow_ups().rows();
-        options.late_list_write = std::bind_front(&sync::PendingRows::late_list_write, &pending, shadow, id);
-        options.resync_later = std::bind_front(&OwedWrites::resync_later, &owed, shadow, id);
-        auto scan = scan_options;
-        scan.helpers = std::move(helpers);
-        scan.checkpoint = order.checkpoint;
-        scan.pace = order.pace;
-        scan.sample = order.sample;
-        if (is_cleanup) scan.lessor = nullptr;
-        const bool is_resumed = !order.checkpoint->tables().empty();
-        if (!is_cleanup) note_origin(order, options);
-        if (options.may_have_copied_primary) scan.lessor = nullptr;  // A member would not know.
-        const auto copied = options.evidence.observations->copied_side(id, order.migration.shadow_since.value_or(0));
-        switch (order.kind) {
-            case JobKind::copy: {
-                options.owes_resync = std::bind_front(&sync::PendingRows::awaits_resync, &pending, shadow, id);
-                options.has_gaps = [&owed, shadow, id] { return has_journal_gaps(owed, id, shadow); };
-                options.repeats_copy = !order.migration.sync.is_partial;
-                auto guesses = unknown_ttls_of(order.migration, options.evidence);
-                if (!is_resumed) pair.unknown_timestamp = begin_guesses(order.migration, guesses);
-                if (!INJECT("control.copy_unlisted_guess")) options.copied_side = copied;
-                // Cells keep their timestamps, but a copy would overwrite the shadow's lists and counters.
-                const bool only_adds = order.migration.sync.has_only_copy && !INJECT("control.copy_over_only_copy");
-                if (only_adds) options.treatment = sync::Treatment::add;
-                // A row that the shadow lacks may be one whose deletion the primary has lost.
-                options.saves_additions = only_adds && !INJECT("control.copy_without_undo");
-                if (options.is_preloaded || only_adds) scan.lessor = nullptr;  // A member would not know.
-                return std::make_unique<MoverOf<sync::Copy>>(std::move(guesses), std::move(pair), std::move(options),
-                                                             std::move(scan));
+        case JobKind::cleanup:
+            return std::make_unique<MoverOf<sync::Cleanup>>(Recheck(), std::move(pair), std::move(options),
+                                                            std::move(scan), order.started_at);
+        case JobKind::verify: {
+            if (order.sample == 1) scan.rows = rows_to_verify(order.migration);
+            const bool is_full = order.sample >= 1 && scan.rows.is_all();
+            auto cells = is_full ? future_cells_of(order.migration, options.evidence) : Recheck();
+            if (is_full && !is_resumed) cells.begin();
+            sync::VerifyOptions verify;
+            verify.work = std::move(options);
+            verify.work.on_difference = order.on_differences;
+            verify.scan = std::move(scan);
+            verify.interrupted_at = order.interrupted_at;
+            ask_journal(owed, id, shadow, verify.work);
+            const auto& sync = order.migration.sync;
+            // The primary is read at ALL too, because one statement may have given both clusters empty replicas.
+            if (order.sample == 1 && std::ranges::any_of(sync.doubts, &Doubt::is_of_replicas) &&
+                !INJECT("control.prove_replicas_at_quorum")) {
+                verify.work.read_consistency = cql::Consistency::all;
+                verify.work.needs_shadow_replicas = true;
             }
-            case JobKind::cleanup:
-                return std::make_unique<MoverOf<sync::Cleanup>>(Recheck(), std::move(pair), std::move(options),
-                                                                std::move(scan), order.started_at);
-            case JobKind::verify: {
-                if (order.sample == 1) scan.rows = rows_to_verify(order.migration);
-                const bool is_full = order.sample >= 1 && scan.rows.is_all();
-                auto cells = is_full ? future_cells_of(order.migration, options.evidence) : Recheck();
-                if (is_full && !is_resumed) cells.begin();
-                sync::VerifyOptions verify;
-                verify.work = std::move(options);
-                verify.work.on_difference = order.on_differences;
-                verify.scan = std::move(scan);
-                verify.interrupted_at = order.interrupted_at;
-                ask_journal(owed, id, shadow, verify.work);
-                const auto& sync = order.migration.sync;
-                // The primary is read at ALL too, because one statement may have given both clusters empty replicas.
-                if (order.sample == 1 && std::ranges::any_of(sync.doubts, &Doubt::is_of_replicas) &&
-                    !INJECT("control.prove_replicas_at_quorum")) {
-                    verify.work.read_consistency = cql::Consistency::all;
-                    verify.work.needs_shadow_replicas = true;
-                }
-                verify.is_primary_unconfirmed = sync.is_unconfirmed;
-                verify.work.switched_at = sync.switched_at;
-                const bool has_only_copy = sync.has_only_copy || sync.is_primary_suspect();
-                using enum sync::WorkOptions::Expiry;
-                verify.work.expiry = has_only_copy ? on_primary : anywhere;
-                if (!sync.is_unconfirmed && !may_have_lost_originals(order.migration, copied))
-                    verify.work.copied_side = copied;
-                // The search lists only the copied side, and must not take a row's only copy for an expired one.
-                if (copied != primary && !has_only_copy) doubt_markers(sync.doubts, pair, verify.work.evidence);
-                if (copied == primary) doubt_originals(sync.doubts, pair, verify.work.evidence);
-                // The target may have rows from an earlier attempt. The source had no rows of its own at the switch.
-                verify.work.newer_since = forward && !has_only_copy ? order.migration.shadow_since.value_or(0)
-                                                                    : std::numeric_limits<std::int64_t>::min();
-                verify.treatment_of = std::bind_front(treatment_of, sync, order.mandate);
-                verify.work.saves_additions = true;
-                verify.work.has_only_tombstones = has_only_copy;
-                verify.repair = order.repair ? sync::Repair::yes : sync::Repair::no;
-                return std::make_unique<MoverOf<sync::Verify>>(std::move(cells), std::move(pair), std::move(verify));
-            }
+            verify.is_primary_unconfirmed = sync.is_unconfirmed;
+            verify.work.switched_at = sync.switched_at;
+            const bool has_only_copy = sync.has_only_copy || sync.is_primary_suspect();
+            using enum sync::WorkOptions::Expiry;
+            verify.work.expiry = has_only_copy ? on_primary : anywhere;
+            if (!sync.is_unconfirmed && !may_have_lost_originals(order.migration, copied))
+                verify.work.copied_side = copied;
+            // The search lists only the copied side, and must not take a row's only copy for an expired one.
+            if (copied != primary && !has_only_copy) doubt_markers(sync.doubts, pair, verify.work.evidence);
+            if (copied == primary) doubt_originals(sync.doubts, pair, verify.work.evidence);
+            // The target may have rows from an earlier attempt. The source had no rows of its own at the switch.
+            verify.work.newer_since = forward && !has_only_copy ? order.migration.shadow_since.value_or(0)
+                                                                : std::numeric_limits<std::int64_t>::min();
+            verify.treatment_of = std::bind_front(treatment_of, sync, order.mandate);
+            verify.work.saves_additions = true;
+            verify.work.has_only_tombstones = has_only_copy;
+            verify.repair = order.repair ? sync::Repair::yes : sync::Repair::no;
+            return std::make_unique<MoverOf<sync::Verify>>(std::move(cells), std::move(pair), std::move(verify));
         }
-        return nullptr;
-    };
+    }
+    return nullptr;
 }
 
 }  // namespace penumbra::control

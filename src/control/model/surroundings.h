@@ -220,10 +220,11 @@ struct MoverShard {
     cluster::Session* target = nullptr;
 };
 
-/// Movers of sync. The sessions and the traffic outlive every mover, as `owed` does. `shards`: the background shard,
-/// where movers are made, and further ones that help it.
-MakeMover sync_movers(std::vector<MoverShard> shards, sync::LiveTraffic& traffic, sync::RangeLock& range_lock,
-                      const OwedWrites& owed, sync::WorkOptions work, sync::ScanOptions scan);
+/// A mover of sync. The sessions and the traffic outlive it, as `owed` does. `shards`: the background shard, where
+/// movers are made, and further ones that help it.
+std::unique_ptr<Mover> make_sync_mover(const MoverOrder& order, const std::vector<MoverShard>& shards,
+                                       sync::LiveTraffic& traffic, sync::RangeLock& range_lock, const OwedWrites& owed,
+                                       sync::WorkOptions options, sync::ScanOptions scan);
 
 /// For sync::WorkOptions::has_gaps. Any other pending write reaches the shadow with its row marker.
 bool has_journal_gaps(const OwedWrites& owed, routing::ScopeId scope, routing::Side shadow);
