@@ -35,6 +35,7 @@ class Permits {
         wake();
     }
     std::size_t used() const { return used_; }
+    std::size_t waiting() const { return waiting_.size(); }
 
   private:
     bool fits(std::size_t count) const { return used_ == 0 || used_ + count <= most_; }

@@ -1,11 +1,9 @@
 #pragma once
 
-#include <deque>
 #include <optional>
 #include <utility>
 
-#include "base/assert.h"
-#include "runtime/async.h"
+#include "runtime/permits.h"
 
 namespace penumbra {
 
@@ -18,7 +16,7 @@ class Turnstile {
         Turn(Turn&& other) noexcept : of_(std::exchange(other.of_, nullptr)) {}
         Turn& operator=(Turn&&) = delete;
         ~Turn() {
-            if (of_) of_->leave();
+            if (of_) of_->permit_.give(1);
         }
 
       private:
@@ -27,30 +25,13 @@ class Turnstile {
 
     /// Nothing when `max_waiting` stand in line already.
     Task<std::optional<Turn>> take(std::size_t max_waiting = 64) {
-        if (taken_) {
-            if (waiting_.size() >= max_waiting) co_return std::nullopt;
-            const OneShot<Unit> mine;
-            waiting_.push_back(mine);
-            co_await mine;  // leave() hands its turn on: taken_ stays true
-        }
-        taken_ = true;
+        if (permit_.used() > 0 && permit_.waiting() >= max_waiting) co_return std::nullopt;
+        co_await permit_.take(1);
         co_return std::optional<Turn>(std::in_place, *this);
     }
 
   private:
-    void leave() {
-        ASSERT(taken_);
-        if (waiting_.empty()) {
-            taken_ = false;
-            return;
-        }
-        const auto next = waiting_.front();
-        waiting_.pop_front();
-        next.set(Unit{});
-    }
-
-    bool taken_ = false;
-    std::deque<OneShot<Unit>> waiting_;
+    Permits permit_{1};
 };
 
 }  // namespace penumbra
