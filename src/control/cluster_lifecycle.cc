@@ -61,8 +61,7 @@ Task<Result<ClusterReport>> ClusterLifecycle::adopt(ClusterOrder order) {
             Errc::conflict,
             fmt::format("the {} is the same cluster as before and catches up automatically; there is nothing to adopt",
                         name));
-    if (order.force && order.reason.empty())
-        co_return fail(Errc::invalid_argument, "--force requires a --reason for the audit log");
+    CO_TRY(check_reason(order.force, order.reason));
 
     ClusterReport report{with_shadow(side), {}};
     if (!hosts.empty()) {

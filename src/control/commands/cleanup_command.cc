@@ -72,10 +72,7 @@ Task<Result<CleanupPlan>> CleanupCommand::dry_run(CleanupOrder order) {
 }
 
 Task<Result<JobView>> CleanupCommand::start(CleanupOrder order) {
-    const auto hold = queue_.gate.try_hold();
-    if (!hold) co_return stopping();
-    const auto turn = co_await queue_.turns.take();
-    if (!turn) co_return too_many();
+    AWAIT_VALUE(const auto turn, queue_.enter());
     CO_TRY(const auto migration, book_.lookup(order.migration));
     AWAIT_VALUE(const auto planned, make_plan(&migration, order.counters));
     if (order.confirm != migration.name) {
@@ -84,16 +81,12 @@ Task<Result<JobView>> CleanupCommand::start(CleanupOrder order) {
             fmt::format("a cleanup permanently deletes rows from the {}; confirm it with the migration's name ({})",
                         routing::to_string(planned.cluster), migration.name));
     }
-    if (order.force && order.reason.empty())
-        co_return fail(Errc::invalid_argument, "--force requires a --reason for the audit log");
+    CO_TRY(check_reason(order.force, order.reason));
     if (!planned.obstacles.empty() && !order.force) {
         co_return fail(Errc::conflict, fmt::format("{}: {}. --force with a --reason deletes the rows anyway",
                                                    migration.name, fmt::join(planned.obstacles, "; ")));
     }
-    if (const auto running = jobs_.running(migration.id)) {
-        co_return fail(Errc::conflict, fmt::format("{}: {} {} is running; a migration can have only one job at a time",
-                                                   migration.name, to_string(running->kind), running->id.value()));
-    }
+    CO_TRY(jobs_.check_idle(migration));
     std::vector<std::string> kept;
     for (const auto& table : planned.tables) {
         if (!table.why_kept.empty()) kept.push_back(table.keyspace + "." + table.name);

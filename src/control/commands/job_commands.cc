@@ -8,15 +8,6 @@
 
 namespace penumbra::control {
 
-namespace {
-
-auto one_job_only(const Migration& migration, const JobRecord& running) {
-    return fail(Errc::conflict, fmt::format("{}: {} {} is running; a migration can have only one job at a time",
-                                            migration.name, to_string(running.kind), running.id.value()));
-}
-
-}  // namespace
-
 Status JobCommands::check_no_failover(const Migration& migration, routing::Phase phase) const {
     if (!replay_scopes_.is_failing_over(migration.id) && migration.phase == phase) return ok();
     return fail(Errc::conflict,
@@ -31,9 +22,8 @@ Status JobCommands::check_start(const Migration& migration, JobKind kind, bool r
     }
     TRY(check_no_failover(migration, migration.phase));
     // A job that Penumbra has started gives way.
-    if (const auto running = jobs_.running(migration.id); running && !lifecycle_.has_started(*running))
-        return one_job_only(migration, *running);
-    return ok();
+    if (const auto running = jobs_.running(migration.id); running && lifecycle_.has_started(*running)) return ok();
+    return jobs_.check_idle(migration);
 }
 
 Task<void> JobCommands::record(const JobView& job, std::string_view command, std::string what, std::string by) {
@@ -55,10 +45,7 @@ Task<Result<JobView>> JobCommands::change_pace(JobId id, PaceChange change, std:
 
 Task<Result<JobView>> JobCommands::start(std::string name, JobKind kind, bool repair, PaceChange pace, std::string by,
                                          RepairMandate mandate, VerifyExtent extent) {
-    const auto hold = queue_.gate.try_hold();
-    if (!hold) co_return stopping();
-    auto turn = co_await queue_.turns.take();
-    if (!turn) co_return too_many();
+    AWAIT_VALUE(const auto turn, queue_.enter());
     CO_TRY(const auto migration, book_.lookup(name));
     CO_TRY(check_start(migration, kind, repair));
     if (const auto running = jobs_.running(migration.id); running && lifecycle_.has_started(*running)) {
@@ -69,7 +56,7 @@ Task<Result<JobView>> JobCommands::start(std::string name, JobKind kind, bool re
     if (!prepared) co_return fail(std::move(prepared).error().in(migration.name));
     // A failover does not wait for its turn.
     CO_TRY(check_no_failover(*book_.find(migration.id), migration.phase));
-    if (const auto running = jobs_.running(migration.id)) co_return one_job_only(migration, *running);
+    CO_TRY(jobs_.check_idle(migration));
     AWAIT_VALUE(auto view, jobs_.start(*book_.find(migration.id), kind, repair, pace, mandate, extent));
     auto entry = done_entry(to_string(kind), std::move(by), migration.name);
     entry.at = view.record.started_at;

@@ -6,6 +6,7 @@
 
 #include "base/inject.h"
 #include "control/checks/schema_notes.h"
+#include "control/model/refusals.h"
 
 namespace penumbra::control {
 
@@ -117,14 +118,9 @@ Task<ChangeReport> PhaseChanger::try_change(ChangeOrder order, Lacks* lacks) {
     ChangeReport report;
     report.migration = order.migration;
     report.dry_run = order.dry_run;
-    const auto hold = queue_.gate.try_hold();
-    if (!hold) {
-        report.refusal = Error(Errc::shutting_down, "penumbra is stopping");
-        co_return report;
-    }
-    auto turn = co_await queue_.turns.take();
+    const auto turn = co_await queue_.enter();
     if (!turn) {
-        report.refusal = Error(Errc::overloaded, "too many commands wait for their turn; try again");
+        report.refusal = turn.error();
         co_return report;
     }
     auto found = book_.lookup(order.migration);
@@ -166,8 +162,7 @@ Task<ChangeReport> PhaseChanger::try_change(ChangeOrder order, Lacks* lacks) {
                             fmt::format("the {0} is retired; run `penumbra cluster adopt {0}` to use it again",
                                         routing::to_string(side)));
     }
-    if (!refusal && order.force && order.reason.empty())
-        refusal = Error(Errc::invalid_argument, "--force requires a --reason for the audit log");
+    if (const auto given = check_reason(order.force, order.reason); !given && !refusal) refusal = given.error();
     if (!refusal) {
         const auto move = planned.value();
         report.to = move.to;

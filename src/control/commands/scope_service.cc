@@ -151,10 +151,7 @@ Task<Result<Migration>> ScopeService::prepare(NewMigration order, const Migratio
 }
 
 Task<Result<Migration>> ScopeService::create(NewMigration order) {
-    const auto hold = queue_.gate.try_hold();
-    if (!hold) co_return stopping();
-    auto turn = co_await queue_.turns.take();
-    if (!turn) co_return too_many();
+    AWAIT_VALUE(const auto turn, queue_.enter());
     auto by = order.by;
     const bool follows_cleanup = order.follows_cleanup;
     const auto rivals = book_.rivals_of(order.name, order.scope);
@@ -199,10 +196,7 @@ Draft ScopeService::drafted(Migration migration) const {
 }
 
 Task<Result<Draft>> ScopeService::edit(std::string name, ScopeEdit edit, bool dry_run, std::string by) {
-    const auto hold = queue_.gate.try_hold();
-    if (!hold) co_return stopping();
-    auto turn = co_await queue_.turns.take();
-    if (!turn) co_return too_many();
+    AWAIT_VALUE(const auto turn, queue_.enter());
     CO_TRY(auto migration, book_.lookup(name));
     if (migration.phase != Phase::source_only) {
         co_return fail(Errc::conflict,
@@ -257,10 +251,7 @@ Task<Result<Draft>> ScopeService::edit(std::string name, ScopeEdit edit, bool dr
 }
 
 Task<Result<Migration>> ScopeService::set_purpose(std::string name, Purpose purpose, bool dry_run, std::string by) {
-    const auto hold = queue_.gate.try_hold();
-    if (!hold) co_return stopping();
-    auto turn = co_await queue_.turns.take();
-    if (!turn) co_return too_many();
+    AWAIT_VALUE(const auto turn, queue_.enter());
     CO_TRY(auto migration, book_.lookup(name));
     if (migration.purpose == purpose) co_return migration;
     if (migration.phase == Phase::target_only)
@@ -305,10 +296,7 @@ Task<Result<std::set<TableName>>> ScopeService::take_tables(std::vector<std::str
                                                             std::string by) {
     std::set<TableName> names;
     if (patterns.empty()) co_return names;
-    const auto hold = queue_.gate.try_hold();
-    if (!hold) co_return stopping();
-    const auto turn = co_await queue_.turns.take();
-    if (!turn) co_return too_many();
+    AWAIT_VALUE(const auto turn, queue_.enter());
     const auto schemas = surroundings_.schemas();
     std::map<routing::ScopeId, sync::Extent> gains;
     for (const auto& text : patterns) {
@@ -389,10 +377,7 @@ Task<Result<std::vector<routing::ScopeId>>> ScopeService::check_next_owners(Migr
 }
 
 Task<Result<Migration>> ScopeService::remove(std::string name, std::string by) {
-    const auto hold = queue_.gate.try_hold();
-    if (!hold) co_return stopping();
-    auto turn = co_await queue_.turns.take();
-    if (!turn) co_return too_many();
+    AWAIT_VALUE(const auto turn, queue_.enter());
     CO_TRY(const auto migration, book_.lookup(name));
     CO_TRY(check_removal(migration));
     // Rows that may have moved since the backup stay closed without their migration.

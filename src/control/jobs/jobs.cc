@@ -8,6 +8,7 @@
 #include "base/inject.h"
 #include "base/utf8.h"
 #include "control/jobs/checkpoint_rows.h"
+#include "control/model/refusals.h"
 
 namespace penumbra::control {
 
@@ -206,6 +207,13 @@ std::optional<JobRecord> Jobs::running(routing::ScopeId scope) const {
     return found == running_.end() ? std::nullopt : std::optional(found->second->record);
 }
 
+Status Jobs::check_idle(const Migration& migration) const {
+    const auto job = running(migration.id);
+    if (!job) return ok();
+    return fail(Errc::conflict, fmt::format("{}: {} {} is running; a migration can have only one job at a time",
+                                            migration.name, to_string(job->kind), job->id.value()));
+}
+
 Status Jobs::check_no_cleanup(const Migration& migration) const {
     const auto found = running_.find(migration.id);
     if (found == running_.end() || found->second->record.kind != JobKind::cleanup) return ok();
@@ -261,7 +269,7 @@ Task<Result<JobView>> Jobs::change_pace(JobId id, PaceChange change) {
 
 Task<Result<JobView>> Jobs::start(Migration migration, JobKind kind, bool repair, PaceChange pace,
                                   RepairMandate mandate, VerifyExtent extent) {
-    if (gate_.is_closed()) co_return fail(Errc::shutting_down, "penumbra is stopping");
+    if (gate_.is_closed()) co_return stopping();
     auto job = std::make_shared<Running>();
     auto& record = job->record;
     record.kind = kind;
@@ -320,7 +328,7 @@ Task<Result<JobView>> Jobs::begin(RunningPtr job, std::optional<Event> event) {
     };
     auto storing = event ? book_.apply(scope, *event, write) : book_.store(scope, write);
     AWAIT_OK(std::move(storing));
-    if (gate_.is_closed()) co_return fail(Errc::shutting_down, "penumbra is stopping");
+    if (gate_.is_closed()) co_return stopping();
     job->record.id = *id;
     const JobView view{job->record, {}, job->pace->now()};
     launch(std::move(job), *book_.find(scope));
@@ -344,7 +352,7 @@ Task<Result<JobView>> Jobs::start_cleanup(Migration migration, WallMicros timest
 
 Task<Status> Jobs::resume(JobRecord record) {
     AWAIT_VALUE(const auto order, book_.on_store(&StateStore::job_pace, record.id));
-    if (gate_.is_closed()) co_return fail(Errc::shutting_down, "penumbra is stopping");
+    if (gate_.is_closed()) co_return stopping();
     const auto* migration = book_.find(record.scope);
     if (!migration)
         co_return fail(Errc::not_found,

@@ -75,6 +75,8 @@ class Jobs {
     /// Takes effect within a moment, and outlives a restart. Errc::conflict: it does not run.
     Task<Result<JobView>> change_pace(JobId id, PaceChange change);
     std::optional<JobRecord> running(routing::ScopeId scope) const;
+    /// Errc::conflict while any job of the migration runs.
+    Status check_idle(const Migration& migration) const;
     /// Errc::conflict while a cleanup of the migration runs.
     Status check_no_cleanup(const Migration& migration) const;
     /// The only view with Progress::tables. They are kept in memory for the last jobs that ended.
