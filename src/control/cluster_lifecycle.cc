@@ -6,19 +6,12 @@
 
 #include "base/inject.h"
 #include "control/coordinator.h"
+#include "control/model/listing.h"
 #include "control/model/refusals.h"
 
 namespace penumbra::control {
 
 using routing::Side;
-
-namespace {
-
-std::string some_of(const std::vector<std::string>& names) {
-    return names.size() == 1 ? names.front() : fmt::format("{} and {} more", names.front(), names.size() - 1);
-}
-
-}  // namespace
 
 std::vector<std::string> ClusterLifecycle::with_primary(Side side) const {
     std::vector<std::string> names;
@@ -70,7 +63,7 @@ Task<Result<ClusterReport>> ClusterLifecycle::adopt(ClusterOrder order) {
             co_return fail(Errc::conflict,
                            fmt::format("the {} is the primary of {}: run `penumbra failover --all --to {}` first, and "
                                        "cancel the migrations that are not copied",
-                                       name, some_of(shadowed), routing::to_string(routing::other(side))));
+                                       name, first_names(shadowed, 1), routing::to_string(routing::other(side))));
         if (routing::is_shadowed(coordinator_.options().default_phase))
             co_return fail(Errc::conflict,
                            fmt::format("only migrations can be copied again: restart with --phase {} first",
@@ -79,7 +72,7 @@ Task<Result<ClusterReport>> ClusterLifecycle::adopt(ClusterOrder order) {
             co_return fail(Errc::conflict,
                            fmt::format("only the lost {} had the rows of {}, whose clients would read empty tables. "
                                        "Restore them from a backup, then repeat with --force and a --reason",
-                                       name, some_of(lost)));
+                                       name, first_names(lost, 1)));
         if (routing::primary_of(coordinator_.options().default_phase) == side)
             report.notes.push_back(fmt::format(
                 "Tenants and tables outside migrations use the new {}. It lacks their rows unless you restore them.",
@@ -133,7 +126,7 @@ Result<std::vector<std::string>> ClusterLifecycle::lifetime_notes(Side retired) 
     notes.reserve(names_by_detail.size());
     for (const auto& [detail, names] : names_by_detail) {
         notes.push_back(
-            fmt::format("{}: {}. After the retirement, only a DELETE ends such a row.", some_of(names), detail));
+            fmt::format("{}: {}. After the retirement, only a DELETE ends such a row.", first_names(names, 1), detail));
     }
     return notes;
 }
@@ -152,7 +145,7 @@ Task<Result<ClusterReport>> ClusterLifecycle::retire(ClusterOrder order) {
     if (const auto shadowed = with_shadow(survivor); !shadowed.empty())
         co_return fail(Errc::conflict, fmt::format("the {} is the primary of {}: run `penumbra failover --all --to {}` "
                                                    "first, and cancel the migrations that are not copied",
-                                                   name, some_of(shadowed), routing::to_string(survivor)));
+                                                   name, first_names(shadowed, 1), routing::to_string(survivor)));
     if (routing::is_shadowed(default_phase))
         co_return fail(Errc::conflict,
                        fmt::format("--phase {} uses both clusters: restart with --phase {} first",
@@ -164,13 +157,13 @@ Task<Result<ClusterReport>> ClusterLifecycle::retire(ClusterOrder order) {
             Errc::conflict,
             fmt::format("the {} is up and serves {}; migrate them first", name,
                         serves_rest ? "the tenants and tables outside migrations (`penumbra finish` lists them)"
-                                    : some_of(lost)));
+                                    : first_names(lost, 1)));
 
     ClusterReport report{with_shadow(side), {}};
     CO_TRY(report.notes, lifetime_notes(side));
     if (!lost.empty())
-        report.notes.push_back(
-            fmt::format("Only the {} had the rows of {}. Their clients keep getting errors.", name, some_of(lost)));
+        report.notes.push_back(fmt::format("Only the {} had the rows of {}. Their clients keep getting errors.", name,
+                                           first_names(lost, 1)));
     if (serves_rest)
         report.notes.push_back(
             fmt::format("Tenants and tables outside migrations get errors until you restart with --phase {}.",

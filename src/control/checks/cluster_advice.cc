@@ -7,18 +7,14 @@
 #include <fmt/ranges.h>
 
 #include "base/plural.h"
+#include "control/model/listing.h"
 #include "control/model/replica_counts.h"
 
 namespace penumbra::control {
 
 namespace {
 
-std::string first_names(std::vector<std::string> names, std::string_view separator = ", ") {
-    constexpr std::size_t kNamed = 12;
-    const auto more = names.size() - std::min(names.size(), kNamed);
-    names.resize(names.size() - more);
-    return fmt::format("{}{}", fmt::join(names, separator), more == 0 ? "" : fmt::format(" and {} more", more));
-}
+constexpr std::size_t kMostNamed = 12;
 
 /// 0 if the number is not known.
 std::int64_t replicas_in(const cql::Schema& schema, const std::string& keyspace, const std::string& datacenter) {
@@ -45,7 +41,7 @@ std::vector<std::string> node_advice(routing::Side side, const cluster::Topology
         nodes.reserve(down.size());
         for (const auto& one : down) nodes.push_back(fmt::format("{} ({})", one.node, one.why));
         advice.push_back(
-            fmt::format("the {} advertises nodes that do not respond: {}", name, first_names(nodes, "; ")));
+            fmt::format("the {} advertises nodes that do not respond: {}", name, first_names(nodes, kMostNamed, "; ")));
         if (!has_gateway) {
             advice.back() += fmt::format(
                 ". If they are up, give --{}-routes the way to them: ADDRESS=HOST:PORT for each node, any=HOST:PORT "
@@ -82,14 +78,14 @@ std::vector<std::string> target_advice(const cql::Schema& source, const std::vec
     std::vector<std::string> advice;
     if (!apart.empty()) {
         advice.push_back("the target already has keyspaces that the source lacks, and Penumbra leaves them alone: " +
-                         first_names({apart.begin(), apart.end()}));
+                         first_names({apart.begin(), apart.end()}, kMostNamed));
     }
     if (!shared.empty()) {
         advice.push_back(fmt::format(
             "the target already holds tables in keyspaces that the source has too: {}. If such a keyspace is somebody "
             "else's, give yours another name there with --map-keyspace {}=NEW_NAME. A table with other people's rows "
             "allows only migrations of named tenants, so others must leave it out with --exclude-table",
-            first_names(tables), *shared.begin()));
+            first_names(tables, kMostNamed), *shared.begin()));
     }
     return advice;
 }

@@ -2,10 +2,10 @@
 
 #include <algorithm>
 #include <set>
-#include <span>
 
 #include <fmt/format.h>
 
+#include "control/model/listing.h"
 #include "control/tenants/tenant_table.h"
 #include "routing/own_tables.h"
 
@@ -20,8 +20,8 @@ std::string describe_tenants(const std::vector<std::string>& tenants, bool is_co
     auto text = tenants.size() == 1
                     ? fmt::format("has rows of tenant '{}', which is not in any migration", tenants.front())
                     : fmt::format("has rows of {} tenants that are not in any migration: {}", tenants.size(),
-                                  fmt::join(std::span(tenants).first(std::min(tenants.size(), kShown)), ", "));
-    if (tenants.size() > kShown) text += fmt::format(" and {} more (-o json lists all)", tenants.size() - kShown);
+                                  first_names(tenants, kShown));
+    if (tenants.size() > kShown) text += " (-o json lists all)";
     return is_complete ? text : text + "; it may have more, and `penumbra tenant discover` lists them";
 }
 

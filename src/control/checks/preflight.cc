@@ -14,6 +14,7 @@
 #include "control/checks/role_grants.h"
 #include "control/checks/schema_notes.h"
 #include "control/checks/server_versions.h"
+#include "control/model/listing.h"
 #include "control/model/scope_tables.h"
 #include "control/readiness/readiness.h"
 #include "control/tenants/column_advice.h"
@@ -29,12 +30,8 @@ namespace {
 /// A quarter of them is kept for the clusters and the journal; see ClientFiles.
 constexpr std::size_t kFewOpenFiles = 4096;
 
-/// "shop.a, shop.b, shop.c and 4 more"
 std::string some_of(const std::vector<std::string>& names) {
-    constexpr std::size_t kShown = 3;
-    std::string out;
-    for (std::size_t i = 0; i < names.size() && i < kShown; ++i) out += (i == 0 ? "" : ", ") + names[i];
-    return names.size() > kShown ? fmt::format("{} and {} more", out, names.size() - kShown) : out;
+    return first_names(names, 3);
 }
 
 std::string gibibytes(std::uint64_t bytes) {

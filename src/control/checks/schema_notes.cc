@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "control/model/listing.h"
 #include "sync/rows/schema_check.h"
 
 namespace penumbra::control {
@@ -85,8 +86,7 @@ void amend_schema_gate(std::vector<GateResult>& gates, const SchemaAdjuster& adj
 
     if (!problems.empty()) {
         if (gate == gates.end()) gate = gates.emplace(gates.end());
-        const auto more = problems.size() > 1 ? fmt::format(" (and {} more)", problems.size() - 1) : std::string();
-        *gate = {MoveGate::schemas_agree, false, problems.front() + more};
+        *gate = {MoveGate::schemas_agree, false, first_items(problems, 1)};
     } else if (gate != gates.end() && !advice.empty()) {
         gate->detail += fmt::format(". {}", fmt::join(advice, ". "));
     }

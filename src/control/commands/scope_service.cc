@@ -8,6 +8,7 @@
 
 #include "base/inject.h"
 #include "control/checks/scope_rows.h"
+#include "control/model/listing.h"
 #include "control/model/overlaps.h"
 #include "control/model/refusals.h"
 
@@ -31,9 +32,7 @@ Status check_name(std::string_view name) {
 std::string to_text(const routing::Scope& scope) {
     constexpr std::size_t kNamed = 20;
     std::string text = scope.is_rest ? "all the rest" : scope.all_tenants() ? "every tenant" : "tenants ";
-    for (std::size_t i = 0; i < std::min(scope.tenants.size(), kNamed); ++i)
-        text += fmt::format("{}{}", i == 0 ? "" : ", ", scope.tenants[i]);
-    if (scope.tenants.size() > kNamed) text += fmt::format(" and {} more", scope.tenants.size() - kNamed);
+    text += first_names(scope.tenants, kNamed);
     const auto add = [&text](std::string_view what, const std::vector<routing::TablePattern>& patterns) {
         for (const auto& pattern : patterns)
             text += fmt::format("{}{}", &pattern == patterns.data() ? what : std::string_view(", "), pattern.text());

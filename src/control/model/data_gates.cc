@@ -26,13 +26,6 @@ Seconds safe_outage(const cql::Table& table) {
 
 }  // namespace
 
-std::string first_items(const std::vector<std::string>& items) {
-    constexpr std::size_t kShown = 20;
-    const auto shown = std::span(items).first(std::min(items.size(), kShown));
-    return fmt::format("{}{}", fmt::join(shown, "; "),
-                       items.size() > kShown ? fmt::format(" (and {} more)", items.size() - kShown) : "");
-}
-
 std::vector<std::string> short_gc_grace(const Tables& source, const cql::Schema& target) {
     std::vector<std::string> found;
     for (const auto* table : source) {

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "cluster/clients.h"
+#include "control/model/listing.h"
 #include "control/model/workflow.h"
 #include "sync/evidence/evidence.h"
 
@@ -17,9 +18,6 @@ using Tables = std::vector<const cql::Table*>;
 inline constexpr Seconds kShortGcGrace{3600};
 /// A read that no application has sent for so long is forgotten.
 inline constexpr std::chrono::days kReadShapeRetention{7};
-
-/// The first 20, and the number of the others.
-std::string first_items(const std::vector<std::string>& items);
 
 /// Describes each table whose tombstones are short-lived on either cluster.
 std::vector<std::string> short_gc_grace(const Tables& source, const cql::Schema& target);

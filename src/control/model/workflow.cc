@@ -7,6 +7,7 @@
 
 #include "base/enum_names.h"
 #include "base/inject.h"
+#include "control/model/listing.h"
 
 namespace penumbra::control {
 
@@ -301,14 +302,9 @@ GateResult check(MoveGate gate, const Move& move, const Facts& facts) {
         case MoveGate::target_reachable:
             if (!facts.target_problem.empty()) return result(gate, false, "target: " + facts.target_problem);
             return result(gate, true, "the target is reachable");
-        case MoveGate::schemas_agree: {
-            if (facts.schema_differences.empty())
-                return result(gate, true, "every table in scope has the same schema on both clusters");
-            std::string detail = facts.schema_differences.front();
-            if (facts.schema_differences.size() > 1)
-                detail += fmt::format(" (and {} more)", facts.schema_differences.size() - 1);
-            return result(gate, false, detail);
-        }
+        case MoveGate::schemas_agree:
+            if (!facts.schema_differences.empty()) return result(gate, false, first_items(facts.schema_differences, 1));
+            return result(gate, true, "every table in scope has the same schema on both clusters");
         case MoveGate::clocks_agree:
             return check_clocks(facts);
         case MoveGate::copied:

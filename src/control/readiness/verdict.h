@@ -1,13 +1,13 @@
 #pragma once
 
 #include <algorithm>
-#include <span>
 #include <string>
 #include <vector>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "control/model/listing.h"
 #include "control/model/workflow.h"
 
 namespace penumbra::control {
@@ -20,9 +20,7 @@ inline GateResult gate_with(MoveGate gate, std::vector<std::string> problems, st
     std::ranges::sort(problems);
     const auto repeated = std::ranges::unique(problems);
     problems.erase(repeated.begin(), repeated.end());
-    const auto shown = std::span(problems).first(std::min(problems.size(), kShown));
-    const auto more = problems.size() > kShown ? fmt::format(" (and {} more)", problems.size() - kShown) : "";
-    return {gate, false, fmt::format("{}{}. {}", fmt::join(shown, "; "), more, remedy)};
+    return {gate, false, fmt::format("{}. {}", first_items(problems, kShown), remedy)};
 }
 
 /// Adds the verdict of a further check of the same gate. A closed gate shows only its problems.
