@@ -205,9 +205,6 @@ Task<Status> Workflow::start() {
     readiness_->set_samples(context_.write_samples);
     surroundings.budget = budget_;
     surroundings.whole_shadows = context_.whole_shadows;
-    surroundings.is_changing = [owed = context_.owed_schema](const control::TableName& table) {
-        return owed->is_changing(table.first, table.second);
-    };
     for (const auto side : routing::kSides) {
         const auto at = static_cast<std::size_t>(side);
         check_sessions_[at] = context_.cluster(side).session();

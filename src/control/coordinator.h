@@ -192,10 +192,7 @@ class Coordinator {
     Log log_{"control"};
     CommandQueue queue_;
     Book book_;
-    TableWatch tables_{book_, options_.tenant_column, surroundings_.is_changing,
-                       [this](routing::Side side, const TableName& name) {
-                           return surroundings_.pending_ddl->concerns(side, name.first, name.second);
-                       }};
+    TableWatch tables_{book_, options_.tenant_column, *surroundings_.pending_ddl};
     ContestCheck contests_{surroundings_, tables_};
     Jobs jobs_;
     ReplayScopes replay_scopes_;

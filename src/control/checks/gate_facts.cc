@@ -46,11 +46,11 @@ Task<Unit> check_restarts(RestartWatch* restarts, Side side, Nanos timeout) {
 Task<void> await_client_ddl(const Surroundings* with, const CoordinatorOptions* options, const routing::Scope* scope) {
     const auto is_half_done = [&] {
         const auto schemas = with->schemas();
-        if (!schemas[0] || !schemas[1] || !with->is_changing) return false;
+        if (!schemas[0] || !schemas[1]) return false;
         auto problems = sync::schema_problems(*schemas[0], *schemas[1], *scope, options->tenant_column);
         std::ranges::move(sync::schema_problems(*schemas[1], *schemas[0], *scope, options->tenant_column),
                           std::back_inserter(problems));
-        return std::ranges::any_of(problems, with->is_changing, &sync::SchemaProblem::table);
+        return std::ranges::any_of(problems, [with](const auto& problem) { return with->is_changing(problem.table); });
     };
     const auto by = Deadline::in(Shard::here().clock(), options->look_timeout);
     const std::array notifiers{with->evidence.clusters_changed.get(), &with->pending_ddl->changed()};

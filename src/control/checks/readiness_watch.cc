@@ -280,7 +280,8 @@ Task<void> ReadinessWatch::assess(const ScopeGroup* group, const Findings* findi
     auto notes = findings->notes;
     const auto surplus = gate_with(MoveGate::schemas_agree, group->way_back, "A switch waits until they agree", {});
     if (!surplus.passed) notes.push_back("the source lacks what the target has: " + surplus.detail);
-    const bool is_changing = with_.is_changing && std::ranges::any_of(group->names, with_.is_changing);
+    const bool is_changing =
+        std::ranges::any_of(group->names, [this](const auto& name) { return with_.is_changing(name); });
     // The gates about single migrations say nothing of a table without an observation.
     auto observed = group->tables;
     std::erase_if(observed, [this](const auto* table) { return !observed_.contains({table->keyspace, table->name}); });

@@ -52,8 +52,6 @@ struct Surroundings {
     /// Of all background reads.
     std::shared_ptr<sync::ReadBudget> budget = std::make_shared<sync::ReadBudget>();
 
-    /// See schema::OwedSchema. May be empty.
-    std::function<bool(const TableName&)> is_changing = {};
     std::shared_ptr<schema::OwedSchema> pending_ddl = std::make_shared<schema::OwedSchema>();
     std::shared_ptr<proxy::WholeShadows> whole_shadows = std::make_shared<proxy::WholeShadows>();
     std::shared_ptr<schema::SchemaTurns> schema_turns = std::make_shared<schema::SchemaTurns>();
@@ -62,6 +60,9 @@ struct Surroundings {
     Sessions sessions = {};  ///< may be null
 
     Schemas schemas() const { return {source.schema(), target.schema()}; }
+    /// The source's, or the target's while that is unknown. Null if both are.
+    cql::SchemaPtr any_schema() const { return source.schema() ? source.schema() : target.schema(); }
+    bool is_changing(const TableName& table) const { return pending_ddl->is_changing(table.first, table.second); }
     ClusterView& cluster(routing::Side side) const { return side == routing::Side::source ? source : target; }
     /// Returns when a successor would know the tables that have been written so far. See sync::AnnouncedTables.
     std::function<Task<Status>()> announce_tables = {};

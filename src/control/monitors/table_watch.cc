@@ -36,9 +36,9 @@ bool agree_on(const TableName& name, const Schemas& schemas) {
 
 }  // namespace
 
-bool TableWatch::observe(const Schemas& schemas) {
+void TableWatch::observe(const Schemas& schemas) {
     // A change of a migration can begin or end a dispute.
-    if (book_.all().empty() || (schemas == schemas_ && disputed_.empty() && contested_.empty())) return false;
+    if (book_.all().empty() || (schemas == schemas_ && disputed_.empty() && contested_.empty())) return;
     std::array was_seen{schemas_[0] != nullptr, schemas_[1] != nullptr};
     const auto earlier = std::exchange(schemas_, schemas);
     auto names = user_tables(schemas);
@@ -68,14 +68,13 @@ bool TableWatch::observe(const Schemas& schemas) {
     list_tables();
     changed_.notify();
     auto disputed = disputed_tables(book_.tables(), schemas, columns_, book_.pointers());
-    if (disputed == disputed_) return false;
+    if (disputed == disputed_) return;
     for (const auto& table : disputed) {
         // ContestCheck reports those, if they have rows.
         if (!contested_.contains({table.keyspace, table.table}))
             log_.error("a table is not served", {kv("why", table.why)});
     }
     disputed_ = std::move(disputed);
-    return true;
 }
 
 TableRecord TableWatch::next_record(const TableName& name, const TableRecord& before, bool is_first_sight) const {
@@ -98,7 +97,8 @@ TableRecord::Origin TableWatch::origin_of(const TableName& name, const TableReco
         if (before.origin == own) return own;
         return is_on_source ? contested : foreign;
     }
-    if (is_on_source || (is_changing_ && is_changing_(name)) || is_pending_(routing::Side::source, name)) return own;
+    if (is_on_source || changes_.is_changing(name.first, name.second) || is_pending(routing::Side::source, name))
+        return own;
     // The first releases stored no tables, and a backup lacks those that clients have created since.
     const auto& table = *table_on(routing::Side::target, schemas_, name);
     const bool backup_may_lack_it = book_.service.first_look == ServiceRecord::Look::over &&
@@ -144,16 +144,15 @@ void TableWatch::end_contest(const TableName& name) {
 
 void TableWatch::end_proofs(const TableName& name, const TableRecord& before, const TableRecord& after,
                             routing::Side changed) {
-    if ((is_changing_ && is_changing_(name)) || INJECT("control.trust_new_tables")) return;
+    if (changes_.is_changing(name.first, name.second) || INJECT("control.trust_new_tables")) return;
     const auto at = static_cast<std::size_t>(changed);
     // A new table with a pending change came through the proxy, and its writes are pending behind that change.
-    if (before.identity[at].empty() && is_pending_(changed, name)) return;
+    if (before.identity[at].empty() && is_pending(changed, name)) return;
     const auto* what = before.identity[at].empty() ? "created" : after.identity[at].empty() ? "dropped" : "changed";
     const auto other = routing::other(changed);
-    const bool follows_other =
-        is_pending_(changed, name) ||
-        (before.identity[at].empty() && !before.identity[static_cast<std::size_t>(other)].empty());
-    const auto* when = follows_other ? "later than on" : is_pending_(other, name) ? "earlier than on" : "without";
+    const bool follows_other = is_pending(changed, name) || (before.identity[at].empty() &&
+                                                             !before.identity[static_cast<std::size_t>(other)].empty());
+    const auto* when = follows_other ? "later than on" : is_pending(other, name) ? "earlier than on" : "without";
     const auto why = fmt::format("{}.{} was {} on the {} {} the other cluster", name.first, name.second, what,
                                  routing::to_string(changed), when);
     for (const auto& [id, migration] : book_.all()) {
@@ -171,7 +170,7 @@ void TableWatch::compare_again(const TableName& name) {
         const bool has_differed = !migration.sync.doubts.rows({Doubt::Cause::differs}).tokens_of(name).empty();
         const bool is_verifying = migration.verify.state == VerifyState::running &&
                                   migration.scope.covers_table(name.first, name.second) &&
-                                  !(is_changing_ && is_changing_(name));
+                                  !changes_.is_changing(name.first, name.second);
         if (has_differed || is_verifying) book_.note(id, event::DifferencesSeen{why, sync::Extent::of_table(name)});
     }
 }
@@ -200,7 +199,7 @@ TableWatch::Missing TableWatch::missing(const Migration& migration) const {
                    closed.keyspace == table->keyspace && (closed.table.empty() || closed.table == table->name);
         };
         if (std::ranges::any_of(book_.service.unready, awaits_change)) continue;
-        if (is_changing_ && is_changing_({table->keyspace, table->name})) continue;
+        if (changes_.is_changing(table->keyspace, table->name)) continue;
         return {column ? fmt::format("the column {} of {}", column->name, table->cql_name()) : table->cql_name()};
     }
     return {{}, std::ranges::any_of(book_.service.unready, lacks_change) && !INJECT("control.in_step_without_ddl")};

@@ -1,11 +1,11 @@
 #pragma once
 
-#include <functional>
 #include <string>
 #include <vector>
 
 #include "control/model/ownership.h"
 #include "control/store/book.h"
+#include "schema/owed_schema.h"
 
 namespace penumbra::control {
 
@@ -13,19 +13,11 @@ namespace penumbra::control {
 /// through Penumbra loses its proof, and no other table does. Lives on the control shard.
 class TableWatch {
   public:
-    /// Whether a client's change of this table is in flight on both clusters. May be empty.
-    using IsChanging = std::function<bool(const TableName&)>;
-    /// Whether that cluster still lacks a client's change of this table.
-    using IsPending = std::function<bool(routing::Side, const TableName&)>;
+    TableWatch(Book& book, routing::TenantColumns columns, const schema::OwedSchema& changes)
+        : book_(book), columns_(std::move(columns)), changes_(changes) {}
 
-    TableWatch(Book& book, routing::TenantColumns columns, IsChanging is_changing, IsPending is_pending)
-        : book_(book),
-          columns_(std::move(columns)),
-          is_changing_(std::move(is_changing)),
-          is_pending_(std::move(is_pending)) {}
-
-    /// Call it before routes are published for new schemas. Returns whether disputed() has changed.
-    bool observe(const Schemas& schemas);
+    /// Call it before routes are published for new schemas.
+    void observe(const Schemas& schemas);
     /// Notified when observe() has compared the schemas.
     const Notifier& changed() const { return changed_; }
 
@@ -48,6 +40,10 @@ class TableWatch {
     bool refuses_copy(const Migration& migration) const;
 
   private:
+    /// Whether that cluster still lacks a client's change of this table.
+    bool is_pending(routing::Side side, const TableName& name) const {
+        return changes_.concerns(side, name.first, name.second);
+    }
     /// The record that the table has under `schemas_`.
     TableRecord next_record(const TableName& name, const TableRecord& before, bool is_first_sight) const;
     TableRecord::Origin origin_of(const TableName& name, const TableRecord& before, const TableRecord& after,
@@ -58,8 +54,7 @@ class TableWatch {
 
     Book& book_;
     const routing::TenantColumns columns_;
-    const IsChanging is_changing_;
-    const IsPending is_pending_;
+    const schema::OwedSchema& changes_;
     Schemas schemas_;
     std::set<TableName> contested_;
     std::vector<routing::ClosedTable> disputed_;
