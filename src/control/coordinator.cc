@@ -120,7 +120,7 @@ Task<Status> Coordinator::load() {
 }
 
 Task<Status> Coordinator::keep_shared_tables() {
-    const auto schema = surroundings_.source.schema() ? surroundings_.source.schema() : surroundings_.target.schema();
+    const auto schema = surroundings_.any_schema();
     if (!schema || !book_.tables().empty()) co_return ok();
     for (const auto& [id, migration] : book_.all()) {
         if (!shares_tables_with_tenants(*schema, migration, book_.all(), options_.tenant_column)) continue;

@@ -9,6 +9,7 @@
 
 #include "base/inject.h"
 #include "cluster/session.h"
+#include "control/tenants/key_pager.h"
 #include "cql/types/elements.h"
 
 namespace penumbra::control {
@@ -186,15 +187,11 @@ Task<Status> SchemaAdjuster::create_paxos_tables(const routing::Scope* only, con
 
 /// A serial read needs the Paxos table too (storage_proxy::cas), and changes no row.
 Task<Status> SchemaAdjuster::create_paxos_table(Side side, const cql::Table* table) {
-    std::vector<std::string> conditions;
     std::vector<cql::Cell> key;
-    for (const auto* column : table->partition_key()) {
-        conditions.push_back(cql::quote_identifier(column->name) + " = ?");
-        key.emplace_back(cql::any_value(*column->type));
-    }
+    for (const auto* column : table->partition_key()) key.emplace_back(cql::any_value(*column->type));
     const auto text = fmt::format("SELECT {} FROM {} WHERE {} LIMIT 1 USING TIMEOUT {}s",
                                   cql::quote_identifier(table->partition_key().front()->name), table->cql_name(),
-                                  fmt::join(conditions, " AND "), kSchemaPatience.count());
+                                  partition_key_condition(*table), kSchemaPatience.count());
     auto* session = surroundings_.sessions[static_cast<std::size_t>(side)];
     cluster::QueryOptions options;
     options.consistency = cql::Consistency::local_serial;

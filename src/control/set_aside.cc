@@ -45,12 +45,6 @@ Result<std::vector<sync::OwedResync>> read_rows(const journal::Journal& journal,
     return std::move(std::get<sync::OwedStatement>(owed).rows);
 }
 
-/// The types of the source are those that the application's values were bound as, on either side. May be null.
-cql::SchemaPtr schema_of_values(const Surroundings& with) {
-    const auto schema = with.source.schema();
-    return schema ? schema : with.target.schema();
-}
-
 /// A failover takes the resync of a row for an unacknowledged write. It lists a range as at risk.
 Task<Status> resync_as_ranges(journal::Journal* journal, journal::EntryInfo entry, std::vector<sync::OwedResync> rows) {
     for (const auto& row : rows) {
@@ -85,7 +79,8 @@ Task<Result<std::vector<SetAsideView>>> SetAside::list(std::optional<std::string
         auto name = name_of(entry.entry.scope);
         views.push_back({std::move(entry), std::move(name), std::nullopt, {}});
     }
-    auto schema = schema_of_values(coordinator_.surroundings());
+    // The types of the source are those that the application's values were bound as, on either side.
+    auto schema = coordinator_.surroundings().any_schema();
     auto read = [&journal = journal_, views = std::move(views), schema = std::move(schema)]() mutable {
         return read_views(journal, std::move(views), schema);
     };
@@ -98,7 +93,7 @@ Task<Result<std::vector<sync::OwedResync>>> SetAside::keep_key_only_inserts(jour
     const bool is_for_shadow = migration != nullptr && routing::is_shadowed(migration->phase) &&
                                stream_of(routing::primary_of(migration->phase)) != entry.stream;
     const auto& with = coordinator_.surroundings();
-    auto schema = schema_of_values(with);
+    auto schema = with.any_schema();
     if (!is_for_shadow || !schema || INJECT("control.discard_marker_ttl")) co_return std::vector<sync::OwedResync>();
     auto read = [&journal = journal_, id = entry.id, schema = std::move(schema), seen = with.evidence.observations] {
         // An unreadable entry has none, so that an operator can drop it.

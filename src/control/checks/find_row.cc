@@ -16,11 +16,9 @@ constexpr std::size_t kPage = 1000;
 
 /// What is read of each row: the partition key where that tells all, since a server then reads one row per partition.
 std::string select_of(const cql::Table& table, const cql::ColumnDef* tenant) {
-    std::string keys;
-    for (const auto* key : table.partition_key()) keys += (keys.empty() ? "" : ", ") + cql::quote_identifier(key->name);
     const bool in_key = tenant == nullptr || tenant->kind == cql::ColumnKind::partition_key;
     return fmt::format("SELECT {}{} FROM {}", in_key ? "DISTINCT " : "",
-                       in_key ? keys : cql::quote_identifier(tenant->name), table.cql_name());
+                       in_key ? partition_key_names(table) : cql::quote_identifier(tenant->name), table.cql_name());
 }
 
 }  // namespace

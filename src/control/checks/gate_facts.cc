@@ -209,7 +209,7 @@ std::vector<GateResult> GateFacts::evidence_gates(const Migration& migration, co
 }
 
 GateResult GateFacts::ttls_on(const Migration& migration, Side next_primary) const {
-    const auto schema = surroundings_.source.schema() ? surroundings_.source.schema() : surroundings_.target.schema();
+    const auto schema = surroundings_.any_schema();
     const auto tables = schema ? sync::tables_in_scope(*schema, migration.scope, options_.tenant_column) : Tables();
     const Guesses guesses{migration, next_primary, surroundings_.evidence, Shard::here().clock().wall_micros()};
     return ttls_gate(tables, guesses, surroundings_.readiness ? surroundings_.readiness->window() : Nanos::max());
@@ -231,7 +231,7 @@ Task<std::vector<GateResult>> GateFacts::decide_data_gates(Migration migration, 
         gates.push_back(clients_gate(unexpected_clients(clients, options_.expected_clients)));
     }
     const auto target = surroundings_.target.schema();
-    const auto source = surroundings_.source.schema() ? surroundings_.source.schema() : target;
+    const auto source = surroundings_.any_schema();
     // A cancel requires neither cluster.
     const auto tables = source ? sync::tables_in_scope(*source, migration.scope, options_.tenant_column) : Tables();
     const auto seen = surroundings_.evidence.observations->all();

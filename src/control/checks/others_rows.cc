@@ -10,6 +10,7 @@
 #include "base/inject.h"
 #include "control/checks/find_row.h"
 #include "control/tenants/key_listing.h"
+#include "control/tenants/key_pager.h"
 #include "cql/protocol/error_message.h"
 #include "cql/types/value.h"
 #include "routing/own_tables.h"
@@ -35,11 +36,9 @@ Task<Result<bool>> has_any_partition(cluster::Session* session, TableName name, 
     if (!schema) co_return fail(Errc::unavailable, "the schema of the source is not known yet");
     const auto* table = schema->table(name.first, name.second);
     if (!table) co_return false;
-    std::string where;
-    for (const auto* column : table->partition_key())
-        where += fmt::format("{}{} = ?", where.empty() ? "" : " AND ", cql::quote_identifier(column->name));
-    const auto text = fmt::format("SELECT {} FROM {} WHERE {} LIMIT 1",
-                                  cql::quote_identifier(table->columns.front().name), table->cql_name(), where);
+    const auto text =
+        fmt::format("SELECT {} FROM {} WHERE {} LIMIT 1", cql::quote_identifier(table->columns.front().name),
+                    table->cql_name(), partition_key_condition(*table));
     for (const auto& key : keys) {
         cluster::QueryOptions options;
         options.by = probe_deadline();

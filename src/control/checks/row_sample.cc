@@ -9,6 +9,7 @@
 
 #include "base/inject.h"
 #include "base/log.h"
+#include "control/tenants/key_pager.h"
 #include "cql/types/elements.h"
 #include "runtime/async.h"
 #include "sync/io/requester.h"
@@ -77,10 +78,8 @@ void add_later_writes(const RowSample::Key& partition, const RowSample::Partitio
 class StampReader {
   public:
     StampReader(cluster::Session* session, const cql::Table& table) : session_(session), table_(table) {
-        std::vector<std::string> keys;
-        for (const auto* key : table.partition_key()) keys.push_back(cql::quote_identifier(key->name));
-        select_ = fmt::format("SELECT token({})", fmt::join(keys, ", "));
-        where_ = fmt::format(" WHERE {} = ?", fmt::join(keys, " = ? AND "));
+        select_ = fmt::format("SELECT token({})", partition_key_names(table));
+        where_ = " WHERE " + partition_key_condition(table);
         for (const auto& column : table.columns) {
             const auto name = cql::quote_identifier(column.name);
             const bool is_key =

@@ -98,8 +98,7 @@ Task<std::vector<Remaining>> SourceCheck::left_on_source(Migrations migrations) 
         if (!read) unreachable = read.error().what;
     }
     const auto target = surroundings_.target.schema();
-    auto schema = surroundings_.source.schema();
-    if (!schema) schema = target;
+    const auto schema = surroundings_.any_schema();
     if (!schema) co_return std::vector<Remaining>{{"", "", "the schema is not known yet for either cluster"}};
     auto survey = survey_source(*schema, target.get(), migrations, options_.tenant_column);
     auto looking = look(&surroundings_.source, std::move(survey), std::move(unreachable),

@@ -53,7 +53,7 @@ bool may_have_moved(const routing::Scope& scope, const ServiceRecord& service) {
 }  // namespace
 
 Status ScopeService::check_release(const Migration& migration) const {
-    const auto schema = surroundings_.source.schema() ? surroundings_.source.schema() : surroundings_.target.schema();
+    const auto schema = surroundings_.any_schema();
     TRY(jobs_.check_no_cleanup(migration));
     if (!schema) return fail(Errc::unavailable, "the schema is not known yet; try again");
     return control::check_release(*schema, migration, book_.all(), options_.tenant_column);
@@ -346,7 +346,7 @@ Status ScopeService::check_removal(const Migration& migration) const {
 }
 
 Task<Result<std::vector<routing::ScopeId>>> ScopeService::check_next_owners(Migration migration) const {
-    const auto schema = surroundings_.source.schema() ? surroundings_.source.schema() : surroundings_.target.schema();
+    const auto schema = surroundings_.any_schema();
     if (!schema) co_return fail(Errc::unavailable, "the schema is not known yet; try again");
     std::vector<routing::ScopeId> ids;
     routing::Scope complete;

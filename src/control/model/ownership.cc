@@ -11,10 +11,6 @@ namespace penumbra::control {
 
 namespace {
 
-const cql::Table* table_in(const cql::SchemaPtr& schema, const TableName& name) {
-    return schema ? schema->table(name.first, name.second) : nullptr;
-}
-
 /// It has no name, so a column that stays the tenant's under a new name keeps its key.
 std::string tenant_key_of(const cql::Table& table, const routing::TenantColumns& columns) {
     const auto key = columns.of(table);
@@ -52,7 +48,7 @@ std::optional<KeyChange> key_change_of(const TableName& name, const TableRecord&
                                        const std::vector<const Migration*>& migrations) {
     for (const auto side : routing::kSides) {
         const auto at = static_cast<std::size_t>(side);
-        const auto* table = table_in(schemas[at], name);
+        const auto* table = table_on(side, schemas, name);
         if (table == nullptr || !is_same_table(record.identity[at], *table) ||
             tenant_key_of(*table, columns) == record.tenant_key || !pins_tenant_key(*table, migrations))
             continue;
@@ -80,7 +76,7 @@ TableRecord record_of(const TableName& name, const TableRecord& before, const Sc
             is_known |= !identity.empty();
             continue;
         }
-        const auto* table = table_in(schemas[side], name);
+        const auto* table = schemas[side]->table(name.first, name.second);
         if (table == nullptr) {
             identity.clear();
             continue;
@@ -101,7 +97,7 @@ cql::TypePtr tenant_type_of(const TableRecord& record) {
 }
 
 bool knows_target_table(const TableRecord& record, const TableName& name, const Schemas& schemas) {
-    const auto* table = table_in(schemas[1], name);
+    const auto* table = table_on(routing::Side::target, schemas, name);
     return table != nullptr && is_same_table(record.identity[1], *table);
 }
 
@@ -111,7 +107,8 @@ std::vector<routing::TablePattern> foreign_tables(const TableRecords& records, c
     std::vector<TableName> names;
     for (const auto& [name, record] : records) {
         // A follower's records may be older than its schemas.
-        const bool is_foreign = record.origin == TableRecord::Origin::foreign && !table_in(schemas[0], name) &&
+        const bool is_foreign = record.origin == TableRecord::Origin::foreign &&
+                                !table_on(routing::Side::source, schemas, name) &&
                                 knows_target_table(record, name, schemas);
         if (is_foreign) names.push_back(name);
         if (!is_foreign || !schemas[0] || schemas[0]->has_keyspace(name.first)) shared_keyspaces.insert(name.first);
@@ -181,7 +178,8 @@ std::vector<routing::ClosedTable> disputed_tables(const TableRecords& records, c
     std::vector<routing::ClosedTable> disputed;
     if (INJECT("control.derive_ownership")) return disputed;
     for (const auto& [name, record] : records) {
-        const auto* contested = record.origin == TableRecord::Origin::contested ? table_in(schemas[0], name) : nullptr;
+        const auto* contested =
+            record.origin == TableRecord::Origin::contested ? table_on(routing::Side::source, schemas, name) : nullptr;
         const auto takes_it = [contested](const Migration* one) {
             return one->scope.all_tenants() && routing::is_shadowed(one->phase) && one->scope.names(*contested);
         };

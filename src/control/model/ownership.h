@@ -23,6 +23,12 @@ namespace penumbra::control {
 using TableName = std::pair<std::string, std::string>;  ///< keyspace and table
 using Schemas = std::array<cql::SchemaPtr, 2>;          ///< by Side; null while unknown
 
+/// Null if the cluster lacks the table, or if its schema is unknown.
+inline const cql::Table* table_on(routing::Side side, const Schemas& schemas, const TableName& name) {
+    const auto& schema = schemas[static_cast<std::size_t>(side)];
+    return schema ? schema->table(name.first, name.second) : nullptr;
+}
+
 /// A table as it was when its rows got their owners.
 struct TableRecord {
     enum class Origin : std::uint8_t {

@@ -12,11 +12,6 @@ namespace penumbra::control {
 
 namespace {
 
-const cql::Table* table_on(routing::Side side, const Schemas& schemas, const TableName& name) {
-    const auto& schema = schemas[static_cast<std::size_t>(side)];
-    return schema ? schema->table(name.first, name.second) : nullptr;
-}
-
 /// A column outside the key that `twin` lacks. Null if there is none, or no twin.
 const cql::ColumnDef* column_beyond(const cql::Table& table, const cql::Table* twin) {
     const auto found = std::ranges::find_if(table.columns, [twin](const cql::ColumnDef& column) {

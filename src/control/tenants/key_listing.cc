@@ -19,12 +19,11 @@ Task<Result<ListedKeys>> list_partition_keys(cluster::Session* session, KeyQuest
     const auto* table = schema->table(question.keyspace, question.table);
     if (!table) co_return listed;
     const auto columns = table->partition_key();
-    std::string names;
-    for (const auto* column : columns) names += (names.empty() ? "" : ", ") + cql::quote_identifier(column->name);
     cluster::QueryOptions options;
     options.by = by;
     options.paging_state = std::move(question.paging_state);
-    KeyPager pager(*session, fmt::format("SELECT DISTINCT {} FROM {}", names, table->cql_name()), std::move(options));
+    KeyPager pager(*session, fmt::format("SELECT DISTINCT {} FROM {}", partition_key_names(*table), table->cql_name()),
+                   std::move(options));
     const auto limit = static_cast<std::size_t>(question.limit);
     const auto enough_at = Shard::here().now() + Seconds(1);
     // A page without keys is one of ScyllaDB's in a run of tombstones. The caller decides how long that may go on.
@@ -56,9 +55,7 @@ Task<Result<PartitionSize>> measure_partition(cluster::Session* session, std::st
     const auto* table = schema ? schema->table(keyspace, name) : nullptr;
     PartitionSize size;
     if (!table) co_return size;
-    std::string where;
-    for (const auto* column : table->partition_key())
-        where += fmt::format(" {} {} = ?", where.empty() ? "WHERE" : "AND", cql::quote_identifier(column->name));
+    const auto where = " WHERE " + partition_key_condition(*table);
     const std::vector<cql::Cell> values(key.begin(), key.end());
     cluster::QueryOptions options;
     options.by = by;

@@ -8,6 +8,20 @@
 
 namespace penumbra::control {
 
+std::string partition_key_names(const cql::Table& table) {
+    std::string text;
+    for (const auto* column : table.partition_key())
+        text += (text.empty() ? "" : ", ") + cql::quote_identifier(column->name);
+    return text;
+}
+
+std::string partition_key_condition(const cql::Table& table) {
+    std::string text;
+    for (const auto* column : table.partition_key())
+        text += (text.empty() ? "" : " AND ") + cql::quote_identifier(column->name) + " = ?";
+    return text;
+}
+
 Task<Result<cql::Rows>> KeyPager::next(std::size_t max_rows) {
     // ScyllaDB ends each page at a megabyte by itself.
     const auto asked = session_.is_scylla() ? max_rows : std::min(max_rows, loaded_.next_page());

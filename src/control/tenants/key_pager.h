@@ -9,6 +9,11 @@
 
 namespace penumbra::control {
 
+/// The columns of the partition key as CQL: "a, b".
+std::string partition_key_names(const cql::Table& table);
+/// "a = ? AND b = ?"
+std::string partition_key_condition(const cql::Table& table);
+
 /// Pages through a SELECT that names only key columns, in pages that the server can hold: see sync::LoadedRows.
 class KeyPager {
   public:
