@@ -20,21 +20,21 @@ using routing::Side;
 namespace {
 
 struct Answer {
-    Result<ClockReading> clock;
+    Facts::Cluster cluster;
     Status schema = ok();
 };
 
 /// The schema too, since a change that was made past us a moment ago has not been told yet.
 Task<Answer> ask(ClusterView* cluster, Deadline by, Nanos allowed_skew) {
     auto clock = co_await read_clock(cluster, by);
-    if (!clock) co_return Answer{std::move(clock)};
+    if (!clock) co_return Answer{{clock.error().what}};
     auto schema = co_await cluster->see_schema(by);
     // A slow answer can show a skew that is not there, and can hide one.
     if (clock.value().uncertainty > allowed_skew / 10) {
         auto again = co_await read_sharply(cluster, by);
         if (again && again.value().uncertainty < clock.value().uncertainty) clock = std::move(again);
     }
-    co_return Answer{std::move(clock), std::move(schema)};
+    co_return Answer{{{}, clock.value().ahead, clock.value().uncertainty}, std::move(schema)};
 }
 
 Task<Unit> check_restarts(RestartWatch* restarts, Side side, Nanos timeout) {
@@ -83,20 +83,13 @@ Task<Facts> GateFacts::ask_clusters() {
     asking.push_back(ask(&surroundings_.source, by, options_.allowed_skew));
     asking.push_back(ask(&surroundings_.target, by, options_.allowed_skew));
     auto answers = co_await when_all(std::move(asking));
-    const auto take = [&facts](const char* name, const Answer& answer, std::string& problem,
-                               std::optional<Nanos>& ahead, Nanos& uncertainty) {
-        if (answer.clock) {
-            uncertainty = answer.clock.value().uncertainty;
-            ahead = answer.clock.value().ahead;
-        } else {
-            problem = answer.clock.error().what;
-        }
-        if (!answer.schema)
+    facts.source = answers[0].cluster;
+    facts.target = answers[1].cluster;
+    for (const auto side : routing::kSides) {
+        if (const auto& schema = answers[static_cast<std::size_t>(side)].schema; !schema)
             facts.schema_differences.push_back(
-                fmt::format("the schema of the {} cannot be read: {}", name, answer.schema.error().what));
-    };
-    take("source", answers[0], facts.source_problem, facts.source_ahead, facts.source_uncertainty);
-    take("target", answers[1], facts.target_problem, facts.target_ahead, facts.target_uncertainty);
+                fmt::format("the schema of the {} cannot be read: {}", routing::to_string(side), schema.error().what));
+    }
     facts.allowed_skew = options_.allowed_skew;
     co_return facts;
 }
@@ -105,7 +98,7 @@ Task<Facts> GateFacts::gather(Migration migration, Move move) {
     auto facts = co_await ask_clusters();
     std::vector<Task<Unit>> checks;
     for (const auto side : routing::kSides) {
-        if (side == Side::source ? facts.source_ahead : facts.target_ahead)
+        if (facts.cluster(side).ahead)
             checks.push_back(check_restarts(&proof_.restarts, side, options_.probe_timeout / 2));
     }
     co_await when_all(std::move(checks));
@@ -115,7 +108,7 @@ Task<Facts> GateFacts::gather(Migration migration, Move move) {
     if (auto why = proof_.tables.dispute_of(migration); !why.empty())
         facts.schema_differences.push_back(std::move(why));
 
-    if (move.begins_shadowing() && facts.source_problem.empty() && facts.target_problem.empty()) {
+    if (move.begins_shadowing() && facts.both_answer()) {
         auto why = co_await takes_others_rows(&surroundings_, &book_, options_.tenant_column, migration);
         if (!why.empty()) facts.schema_differences.push_back(std::move(why));
     }
@@ -147,12 +140,12 @@ Task<Facts> GateFacts::gather(Migration migration, Move move) {
         facts.schema_differences.insert(facts.schema_differences.begin(), std::make_move_iterator(owed.begin()),
                                         std::make_move_iterator(owed.end()));
     }
-    facts.decided = co_await decide_data_gates(migration, move, facts.source_problem.empty());
+    facts.decided = co_await decide_data_gates(migration, move, facts.source.problem.empty());
     if (move.changes_primary()) {
-        const bool both_answer = facts.source_problem.empty() && facts.target_problem.empty();
         Tables tables;
         if (from) tables = sync::tables_in_scope(*from, migration.scope, options_.tenant_column);
-        const auto ready = co_await decide_readiness(routing::primary_of(move.to), std::move(tables), both_answer);
+        const auto ready =
+            co_await decide_readiness(routing::primary_of(move.to), std::move(tables), facts.both_answer());
         facts.decided.insert(facts.decided.end(), ready.begin(), ready.end());
     }
     if (migration.copy.state == CopyState::failed) {

@@ -262,8 +262,8 @@ Task<std::vector<Finding>> Preflight::run(std::optional<routing::Side> retired) 
     auto gathering = facts_.gather(Migration(), begin);
     const auto facts = co_await std::move(gathering);
     std::vector<Finding> findings;
-    findings.push_back(about_cluster("source", surroundings_.source.status(), facts.source_problem));
-    findings.push_back(about_cluster("target", surroundings_.target.status(), facts.target_problem));
+    findings.push_back(about_cluster("source", surroundings_.source.status(), facts.source.problem));
+    findings.push_back(about_cluster("target", surroundings_.target.status(), facts.target.problem));
     if (retired) {
         auto& finding = findings[static_cast<std::size_t>(*retired)];
         finding = {finding.about, Verdict::good, "retired: it is not checked"};
@@ -273,7 +273,7 @@ Task<std::vector<Finding>> Preflight::run(std::optional<routing::Side> retired) 
     }
     findings.push_back(about_gate("schemas", check(MoveGate::schemas_agree, begin, facts)));
     findings.push_back(about_gate("clocks", check(MoveGate::clocks_agree, begin, facts)));
-    if (facts.source_problem.empty() && facts.target_problem.empty()) {
+    if (facts.both_answer()) {
         const Distance distance{surroundings_.source.status().round_trip, surroundings_.target.status().round_trip};
         findings.push_back({"distance", distance.is_far() ? Verdict::advice : Verdict::good, distance.describe()});
     }
@@ -282,10 +282,9 @@ Task<std::vector<Finding>> Preflight::run(std::optional<routing::Side> retired) 
     if (const auto map = surroundings_.target.status().keyspace_map; map && tables)
         findings.push_back(about_keyspace_map(*map, *tables));
     const auto moving = tables ? moving_tables(*tables, book_.all(), options_) : Moving();
-    for (const auto side : {routing::Side::source, routing::Side::target}) {
-        const bool is_source = side == routing::Side::source;
-        if (!(is_source ? facts.source_problem : facts.target_problem).empty()) continue;
-        auto* cluster = is_source ? &surroundings_.source : &surroundings_.target;
+    for (const auto side : routing::kSides) {
+        if (!facts.cluster(side).problem.empty()) continue;
+        auto* cluster = &surroundings_.cluster(side);
         const auto there = cluster->schema();
         auto asking = cluster->versions(by);
         const auto versions = co_await std::move(asking);
@@ -330,14 +329,13 @@ Task<std::vector<Finding>> Preflight::run(std::optional<routing::Side> retired) 
         std::ranges::move(its, std::back_inserter(refused));
     }
     const auto next_primary = routing::other(routing::primary_of(options_.default_phase));
-    const auto ready = co_await facts_.decide_readiness(next_primary, moving.now,
-                                                        facts.source_problem.empty() && facts.target_problem.empty());
+    const auto ready = co_await facts_.decide_readiness(next_primary, moving.now, facts.both_answer());
     findings.push_back(about_statements(std::move(refused), next_primary,
                                         *std::ranges::find(ready, MoveGate::statements_ready, &GateResult::gate)));
     if (auto clocks = surroundings_.readiness ? surroundings_.readiness->client_clocks() : ""; !clocks.empty())
         findings.push_back({"client_clocks", Verdict::advice, std::move(clocks)});
     findings.push_back(about_gate("users", *std::ranges::find(ready, MoveGate::users_ready, &GateResult::gate)));
-    if (surroundings_.readiness && facts.source_problem.empty() && facts.target_problem.empty()) {
+    if (surroundings_.readiness && facts.both_answer()) {
         const auto rights = surroundings_.readiness->rights().compare(next_primary, {});
         if (rights && !rights->advice.empty()) findings.push_back({"access", Verdict::advice, rights->advice});
         const auto soon = Deadline::in(Shard::here().clock(), options_.probe_timeout);
@@ -364,7 +362,7 @@ Task<std::vector<Finding>> Preflight::run(std::optional<routing::Side> retired) 
     // The read of the clients has dialled every node.
     auto advice_on_clusters = co_await advise_on_clusters();
     std::ranges::move(advice_on_clusters, std::back_inserter(findings));
-    if (tables && facts.source_problem.empty()) {
+    if (tables && facts.source.problem.empty()) {
         const auto soon = Deadline::in(Shard::here().clock(), options_.probe_timeout);
         const auto samples = co_await sample_keys(&surroundings_.source, tables.get(), soon);
         const auto advice = advise_tenant_columns(*tables, samples, options_.tenant_column);

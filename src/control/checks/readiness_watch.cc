@@ -166,7 +166,7 @@ Task<bool> ReadinessWatch::pass() {
     if (!with_.source.is_up() || !with_.target.is_up()) co_return false;
     const auto clusters = co_await facts_.ask_clusters();
     const auto schemas = with_.schemas();
-    if (!clusters.source_ahead || !clusters.target_ahead || !schemas[0] || !schemas[1]) co_return false;
+    if (!clusters.source.ahead || !clusters.target.ahead || !schemas[0] || !schemas[1]) co_return false;
     const Schemas whole{adjuster_.whole_schema(Side::source), adjuster_.whole_schema(Side::target)};
     co_await groups_.update(schemas, whole);
     seen_ = with_.evidence.observations->all();

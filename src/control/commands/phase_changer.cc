@@ -189,7 +189,7 @@ Task<ChangeReport> PhaseChanger::try_change(ChangeOrder order, Lacks* lacks) {
             }
         }
         entry.gates = report.gates;
-        const bool can_verify = lacks && facts.source_problem.empty() && !order.dry_run && !order.force;
+        const bool can_verify = lacks && facts.source.problem.empty() && !order.dry_run && !order.force;
         // A doubt may have come while the facts were gathered.
         const auto* const latest = INJECT("control.await_only_earlier_doubts") ? &migration : book_.find(migration.id);
         const bool needs_repair = latest && awaits_repair(move, *latest, facts, report.gates);
@@ -206,7 +206,7 @@ Task<ChangeReport> PhaseChanger::try_change(ChangeOrder order, Lacks* lacks) {
             const auto by = Deadline::in(Shard::here().clock(), options_.look_timeout);
             const auto schema = surroundings_.source.schema();
             auto survey = schema ? survey_tenants(*schema, migration, book_.all(), options_.tenant_column) : Survey{};
-            auto looking = look(&surroundings_.source, std::move(survey), facts.source_problem, by);
+            auto looking = look(&surroundings_.source, std::move(survey), facts.source.problem, by);
             report.left_on_source = co_await std::move(looking);
         }
         if (order.dry_run) co_return report;

@@ -163,23 +163,23 @@ std::string millis(Nanos duration) {
 }
 
 GateResult check_clocks(const Facts& facts) {
-    const auto apart = [&](std::string_view name, const std::optional<Nanos>& ahead, Nanos uncertainty) -> std::string {
+    const auto apart = [&](std::string_view name, const Facts::Cluster& cluster) -> std::string {
+        const auto& ahead = cluster.ahead;
         if (!ahead) return fmt::format("the clock of the {} is not known", name);
         const auto size = *ahead < Nanos(0) ? -*ahead : *ahead;
-        if (size <= facts.allowed_skew + uncertainty) return {};
+        if (size <= facts.allowed_skew + cluster.uncertainty) return {};
         return fmt::format(
             "the clock of the {} is {} {} this host's, and the limit is {}: synchronise its nodes and this host "
             "(chrony, NTP). Raising --allowed-skew also opens this gate, but Penumbra's write timestamps may then be "
             "older than the cluster's",
             name, millis(size), *ahead < Nanos(0) ? "behind" : "ahead of", millis(facts.allowed_skew));
     };
-    for (const auto& problem : {apart("source", facts.source_ahead, facts.source_uncertainty),
-                                apart("target", facts.target_ahead, facts.target_uncertainty)}) {
+    for (const auto& problem : {apart("source", facts.source), apart("target", facts.target)}) {
         if (!problem.empty()) return result(MoveGate::clocks_agree, false, problem);
     }
     auto detail = fmt::format("source {:+.0f} ms, target {:+.0f} ms",
-                              std::chrono::duration<double, std::milli>(*facts.source_ahead).count(),
-                              std::chrono::duration<double, std::milli>(*facts.target_ahead).count());
+                              std::chrono::duration<double, std::milli>(*facts.source.ahead).count(),
+                              std::chrono::duration<double, std::milli>(*facts.target.ahead).count());
     const auto cells = std::ranges::find(facts.decided, MoveGate::clocks_agree, &GateResult::gate);
     if (cells != facts.decided.end() && !cells->passed) return *cells;
     if (cells != facts.decided.end() && !cells->detail.empty()) detail += "; " + cells->detail;
@@ -295,12 +295,12 @@ GateResult check(MoveGate gate, const Move& move, const Facts& facts) {
     const auto creditor = move.creditor() ? routing::to_string(*move.creditor()) : std::string_view("nobody");
     switch (gate) {
         case MoveGate::clusters_reachable: {
-            if (!facts.source_problem.empty()) return result(gate, false, "source: " + facts.source_problem);
-            if (!facts.target_problem.empty()) return result(gate, false, "target: " + facts.target_problem);
+            if (!facts.source.problem.empty()) return result(gate, false, "source: " + facts.source.problem);
+            if (!facts.target.problem.empty()) return result(gate, false, "target: " + facts.target.problem);
             return result(gate, true, "source and target are reachable");
         }
         case MoveGate::target_reachable:
-            if (!facts.target_problem.empty()) return result(gate, false, "target: " + facts.target_problem);
+            if (!facts.target.problem.empty()) return result(gate, false, "target: " + facts.target.problem);
             return result(gate, true, "the target is reachable");
         case MoveGate::schemas_agree:
             if (!facts.schema_differences.empty()) return result(gate, false, first_items(facts.schema_differences, 1));
@@ -367,10 +367,9 @@ GateResult check(MoveGate gate, const Move& move, const Facts& facts) {
 
 std::vector<GateResult> check_all(const Move& move, const Facts& facts) {
     std::vector<GateResult> results;
-    const bool is_unreachable = !facts.source_problem.empty() || !facts.target_problem.empty();
     for (const auto gate : gates_of(move)) {
         // Each move with clocks_agree also has clusters_reachable, which names the cause.
-        results.push_back(gate == MoveGate::clocks_agree && is_unreachable
+        results.push_back(gate == MoveGate::clocks_agree && !facts.both_answer()
                               ? result(gate, true, "not checked, because a cluster is unreachable")
                               : check(gate, move, facts));
     }

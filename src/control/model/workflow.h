@@ -92,16 +92,17 @@ struct GateResult {
 
 /// What the gates are decided on; collected by the coordinator.
 struct Facts {
-    /// Empty where the cluster answered, otherwise why not.
-    std::string source_problem;
-    std::string target_problem;
+    struct Cluster {
+        std::string problem = {};  ///< empty if it answered, otherwise why not
+        /// How far its clock is ahead of ours (negative: behind); nothing if it did not answer.
+        std::optional<Nanos> ahead = {};
+        Nanos uncertainty{0};  ///< how far that reading may be off, because an answer takes time
+    };
+    const Cluster& cluster(routing::Side side) const { return side == routing::Side::source ? source : target; }
+    bool both_answer() const { return source.problem.empty() && target.problem.empty(); }
+
+    Cluster source, target;
     std::vector<std::string> schema_differences;
-    /// How far each cluster's clock is ahead of ours (negative: behind); nothing where it did not answer.
-    std::optional<Nanos> source_ahead;
-    std::optional<Nanos> target_ahead;
-    /// How far these readings may be off, because an answer takes time.
-    Nanos source_uncertainty{0};
-    Nanos target_uncertainty{0};
     Nanos allowed_skew{0};
     CopyRecord copy;
     std::string left_by_copy;  ///< of one that failed: see Jobs::left_by_copy()

@@ -119,8 +119,8 @@ TEST(Gates, OfEveryMove) {
 /// Facts with which every gate is open.
 Facts good() {
     Facts facts;
-    facts.source_ahead = 3ms;
-    facts.target_ahead = -4ms;
+    facts.source.ahead = 3ms;
+    facts.target.ahead = -4ms;
     facts.allowed_skew = 500ms;
     facts.copy = {CopyState::done, 1200, 1'763'830'920'000'000};
     facts.verify = {VerifyState::clean, 1200, 0, 1'763'830'930'000'000, 1'763'830'940'000'000};
@@ -169,24 +169,24 @@ TEST(Gates, EachClosesForItsReason) {
         return result.detail;
     };
     using enum MoveGate;
-    EXPECT_EQ(closed(clusters_reachable, [](Facts& f) { f.source_problem = "no node answers"; }),
+    EXPECT_EQ(closed(clusters_reachable, [](Facts& f) { f.source.problem = "no node answers"; }),
               "source: no node answers");
-    EXPECT_EQ(closed(clusters_reachable, [](Facts& f) { f.target_problem = "no node answers"; }),
+    EXPECT_EQ(closed(clusters_reachable, [](Facts& f) { f.target.problem = "no node answers"; }),
               "target: no node answers");
-    EXPECT_EQ(closed(target_reachable, [](Facts& f) { f.target_problem = "gone"; }), "target: gone");
-    EXPECT_TRUE(with(target_reachable, {tp, tn}, [](Facts& f) { f.source_problem = "gone"; }).passed);
+    EXPECT_EQ(closed(target_reachable, [](Facts& f) { f.target.problem = "gone"; }), "target: gone");
+    EXPECT_TRUE(with(target_reachable, {tp, tn}, [](Facts& f) { f.source.problem = "gone"; }).passed);
     EXPECT_EQ(closed(schemas_agree,
                      [](Facts& f) {
                          f.schema_differences = {"shop.orders is missing", "b"};
                      }),
               "shop.orders is missing (and 1 more)");
-    EXPECT_THAT(closed(clocks_agree, [](Facts& f) { f.target_ahead = 2s; }),
+    EXPECT_THAT(closed(clocks_agree, [](Facts& f) { f.target.ahead = 2s; }),
                 HasSubstr("target is 2000 ms ahead of this host's"));
-    EXPECT_THAT(closed(clocks_agree, [](Facts& f) { f.source_ahead = -2s; }),
+    EXPECT_THAT(closed(clocks_agree, [](Facts& f) { f.source.ahead = -2s; }),
                 HasSubstr("source is 2000 ms behind this host's"));
-    EXPECT_TRUE(with(clocks_agree, forward, [](Facts& f) { f.target_ahead = f.target_uncertainty = 750ms; }).passed)
+    EXPECT_TRUE(with(clocks_agree, forward, [](Facts& f) { f.target.ahead = f.target.uncertainty = 750ms; }).passed)
         << "a slow answer";
-    EXPECT_THAT(closed(clocks_agree, [](Facts& f) { f.source_ahead.reset(); }), HasSubstr("not known"));
+    EXPECT_THAT(closed(clocks_agree, [](Facts& f) { f.source.ahead.reset(); }), HasSubstr("not known"));
     EXPECT_THAT(closed(copied, [](Facts& f) { f.copy = {}; }), HasSubstr("not copied since shadowing began"));
     EXPECT_THAT(closed(copied, [](Facts& f) { f.copy.state = CopyState::running; }), HasSubstr("under way"));
     EXPECT_THAT(closed(copied, [](Facts& f) { f.copy.state = CopyState::failed; }), HasSubstr("failed"));
