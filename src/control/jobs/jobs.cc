@@ -153,12 +153,10 @@ struct Jobs::Running {
     WallMicros interrupted_at = 0;
     sync::Extent rejected;             // see event::VerifyEnded
     bool precedes_statements = false;  // the same
-    bool stop_requested = false;
     bool is_abandoned = false;
-    bool over = false;
     bool resumes = false;
-    StopSignal stop_waiting;  // requested with `stop_requested`
-    StopSignal wake_flusher;
+    StopSignal stopping;  // the same request as `stop`, for this shard
+    StopSignal over;      // ends the flusher
     OneShot<Unit> flusher_ended;
 
     std::shared_ptr<sync::JobPace> pace = std::make_shared<sync::JobPace>();  // any thread
@@ -436,10 +434,10 @@ std::optional<Jobs::AwaitedWrites> Jobs::awaited_writes(const MoverOrder& order)
 Task<Status> Jobs::prepare(RunningPtr job, MoverOrder* order) {
     const auto scope = job->record.scope;
     for (auto awaited = awaited_writes(*order); awaited; awaited = awaited_writes(*order)) {
-        if (job->stop_requested) co_return fail(Errc::cancelled, "stopped");
+        if (job->stopping.requested()) co_return fail(Errc::cancelled, "stopped");
         job->last.waits = awaited->name;
         // Both notifiers are notified on this shard, so nothing has changed since the look.
-        co_await awaited->changed->wait(awaited->changed->version(), awaited->until, &job->stop_waiting);
+        co_await awaited->changed->wait(awaited->changed->version(), awaited->until, &job->stopping);
     }
     unsettled_until_.erase(scope);
     // A pending write can restore a row whose DELETE the shadow has lost. Before that, neither cluster shows the row.
@@ -463,9 +461,9 @@ Task<Status> Jobs::prepare(RunningPtr job, MoverOrder* order) {
     const std::array notifiers{&owed_.changed(), &pending.resynced_changed(), &book_.changed()};
     for (auto seen = Notifier::version_of(notifiers); order->kind == JobKind::verify && has_older_writes();
          seen = Notifier::version_of(notifiers)) {
-        if (job->stop_requested) co_return fail(Errc::cancelled, "stopped");
+        if (job->stopping.requested()) co_return fail(Errc::cancelled, "stopped");
         job->last.waits = "for the replay of older pending writes";
-        co_await Notifier::wait_for_any(notifiers, seen, Deadline::never(), &job->stop_waiting);
+        co_await Notifier::wait_for_any(notifiers, seen, Deadline::never(), &job->stopping);
     }
     // A verify that has waited begins after the doubts that came up meanwhile, unless that would cost its checkpoint.
     if (const auto* kept = book_.find(scope); kept && order->kind == JobKind::verify) {
@@ -536,8 +534,7 @@ Task<void> Jobs::run(Jobs* self, RunningPtr job, MoverOrder order) {
         const auto announced = co_await self->store_evidence_(job->record.repair);
         if (!announced) report = fail(announced.error());
     }
-    job->over = true;
-    job->wake_flusher.request();
+    job->over.request();
     co_await job->flusher_ended;
     co_await self->flush(job, is_complete_result(job->record.kind, report));
     constexpr std::size_t kJobsWithTables = 64;
@@ -549,10 +546,10 @@ Task<void> Jobs::run(Jobs* self, RunningPtr job, MoverOrder order) {
 }
 
 Task<void> Jobs::flush_loop(Jobs* self, RunningPtr job) {
-    while (!job->over) {
+    while (!job->over.requested()) {
         // The progress of this time shares one write to the store.
-        co_await sleep(flush_interval(self->running_.size()), &job->wake_flusher);
-        if (!job->over) co_await self->flush(job, false);
+        co_await sleep(flush_interval(self->running_.size()), &job->over);
+        if (!job->over.requested()) co_await self->flush(job, false);
     }
     job->flusher_ended.set(Unit{});
 }
@@ -581,7 +578,7 @@ Task<void> Jobs::flush(RunningPtr job, bool is_complete) {
 }
 
 Task<void> Jobs::finish(RunningPtr job, Result<sync::Report> result) {
-    if (shutting_down_ && !result) co_return;  // marked or taken up by the next start
+    if (gate_.is_closed() && !result) co_return;  // marked or taken up by the next start
     // A copy until all is stored: whoever sees the job done must see its migration copied.
     auto record = job->record;
     CheckpointRows::Changes cleanup;
@@ -596,7 +593,7 @@ Task<void> Jobs::finish(RunningPtr job, Result<sync::Report> result) {
         record.report.sample = job->record.report.sample;
         record.state = JobState::done;
     } else {
-        const bool stopped = job->stop_requested && result.error().code == Errc::cancelled;
+        const bool stopped = job->stopping.requested() && result.error().code == Errc::cancelled;
         record.state = stopped ? JobState::cancelled : JobState::failed;
         record.error = stopped ? std::string(kStopped) : result.error().what;
         // The job has no report, but what it has found still ends the proof.
@@ -704,8 +701,7 @@ JobView Jobs::view_of(JobRecord ended) {
 }
 
 void Jobs::request_stop(const RunningPtr& job) {
-    job->stop_requested = true;
-    job->stop_waiting.request();
+    job->stopping.request();
     background_.post([job] { job->stop.request(); });
 }
 
@@ -735,7 +731,6 @@ Task<Status> Jobs::wait(routing::ScopeId scope, Deadline by) {
 }
 
 Task<void> Jobs::stop_all() {
-    shutting_down_ = true;
     gate_.close();
     for (const auto& [scope, job] : running_) request_stop(job);
     co_await gate_.drained();

@@ -140,7 +140,6 @@ class Jobs {
     const Others* const others_;  ///< null without a fleet
     Log log_{"jobs"};
     Gate gate_;
-    bool shutting_down_ = false;
     std::map<routing::ScopeId, RunningPtr> running_;
     Notifier ended_;
     /// Until then, a job's counter or list write that the shadow did not confirm may still be applied.
