@@ -6,6 +6,7 @@
 #include "control/model/refusals.h"
 #include "sync/evidence/undo_check.h"
 #include "sync/io/truncation.h"
+#include "sync/pending/effect.h"
 
 namespace penumbra::control {
 
@@ -170,10 +171,8 @@ Task<Status> RepairUndo::write(const Migration* migration, const sync::UndoEntry
     if (routing::is_shadowed(migration->phase)) {
         Bytes record;
         sync::encode_owed_resync({entry->keyspace, entry->table, entry->partition}, record);
-        const OneShot<Result<journal::EntryId>> durable;
-        journal_.append(stream_of(routing::other(primary)), migration->id.value(), record,
-                        [durable](Result<journal::EntryId> id) { durable.set(std::move(id)); });
-        AWAIT_VALUE(resync, durable);
+        AWAIT_VALUE(resync,
+                    sync::append_entry(&journal_, stream_of(routing::other(primary)), migration->id.value(), record));
     }
     auto permitted = guard_.permit(sync::WritePurpose::restore(migration->id, primary),
                                    sync::WrittenRow{entry->keyspace, entry->table, entry->partition});

@@ -128,13 +128,21 @@ bool would_move(const Scope& scope, const cql::Table& table, const routing::Tena
     return scope.covers_table(table.keyspace, table.name) && scope.can_select(table, tenant_column);
 }
 
+/// Tables with rows of named tenants that both cover.
+std::vector<const cql::Table*> shared_tables(const cql::Schema& schema, const Scope& one, const Scope& other,
+                                             const routing::TenantColumns& tenant_column) {
+    auto tables = schema.tables();
+    std::erase_if(tables, [&](const cql::Table* table) {
+        return table->is_view || !would_move(one, *table, tenant_column) || !would_move(other, *table, tenant_column);
+    });
+    return tables;
+}
+
 /// Describes two spellings of one value, such as a UUID in capitals. Empty if there are none.
 std::string same_tenant(const cql::Schema& schema, const Scope& one, const Scope& other,
                         const routing::TenantColumns& tenant_column) {
     std::set<std::string> types;
-    for (const auto* table : schema.tables()) {
-        if (table->is_view || !would_move(one, *table, tenant_column) || !would_move(other, *table, tenant_column))
-            continue;
+    for (const auto* table : shared_tables(schema, one, other, tenant_column)) {
         const auto& type = *tenant_column.column_of(*table)->type;
         if (!types.insert(cql::to_cql(type)).second || INJECT("control.tenants_are_text")) continue;
         std::map<Bytes, std::string> known;
@@ -149,16 +157,6 @@ std::string same_tenant(const cql::Schema& schema, const Scope& one, const Scope
         }
     }
     return {};
-}
-
-/// Tables with rows of named tenants that both cover.
-std::vector<const cql::Table*> shared_tables(const cql::Schema& schema, const Scope& one, const Scope& other,
-                                             const routing::TenantColumns& tenant_column) {
-    auto tables = schema.tables();
-    std::erase_if(tables, [&](const cql::Table* table) {
-        return table->is_view || !would_move(one, *table, tenant_column) || !would_move(other, *table, tenant_column);
-    });
-    return tables;
 }
 
 }  // namespace

@@ -10,7 +10,6 @@ using routing::Side;
 
 namespace {
 
-constexpr Side kSides[] = {Side::source, Side::target};
 /// Servers tell milliseconds, rounded down.
 constexpr Nanos kResolution = Millis(1);
 /// The best of a few answers, unless one is this good.
@@ -87,7 +86,7 @@ Task<void> ClockWatch::read_and_steer(Nanos timeout) {
     const auto read = co_await when_all(std::move(both));
     shift_readings();
     Readings fresh;
-    for (const auto side : kSides) {
+    for (const auto side : routing::kSides) {
         const auto at = static_cast<std::size_t>(side);
         if (!read[at]) continue;
         fresh[at] = read[at].value();
@@ -245,7 +244,7 @@ Task<void> ClockWatch::stop() {
 }
 
 void ClockWatch::collect(metrics::MetricWriter& out) const {
-    for (const auto side : kSides) {
+    for (const auto side : routing::kSides) {
         const auto& reading = readings_[static_cast<std::size_t>(side)];
         if (!reading) continue;
         out.gauge("penumbra_cluster_clock_ahead_seconds", "How far the cluster's clock is ahead of this host's.",

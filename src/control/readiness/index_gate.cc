@@ -30,8 +30,7 @@ void IndexGate::take_answers(Derived kind, const std::vector<NodeBuilds>& nodes,
     for (const auto& node : nodes) {
         if (!node.built) {
             const auto& error = node.built.error();
-            const bool needs_grant =
-                error.code == Errc::server && error.detail == static_cast<int>(cql::ErrorCode::unauthorized);
+            const bool needs_grant = cql::has_code(error, cql::ErrorCode::unauthorized);
             const bool closes = node.is_local && side_ == routing::Side::target;
             (closes ? findings.unbuilt : findings.unchecked)
                 .push_back(needs_grant

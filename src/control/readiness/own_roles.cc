@@ -5,6 +5,7 @@
 
 #include "cql/protocol/error_message.h"
 #include "runtime/async.h"
+#include "sync/io/requester.h"
 
 namespace penumbra::control {
 
@@ -37,10 +38,7 @@ Task<Status> OwnRoles::add_to(RoleCatalog* catalog, std::vector<cluster::LoginPt
     for (std::size_t next = 0; next < users.size() && (next == 0 || turn_of(users[next]) == 0);) {
         std::vector<Task<Status>> questions;
         while (next < users.size() && questions.size() < kAtOnce) questions.push_back(ask(users[next++], by));
-        auto answers = co_await when_all(std::move(questions));
-        for (auto& answer : answers) {
-            CO_TRY(std::move(answer));
-        }
+        AWAIT_OK(sync::all_succeed(std::move(questions)));
     }
 
     // The newest answer about a role counts. Only a user's own answer has its memberships.

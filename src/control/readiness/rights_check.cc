@@ -10,6 +10,7 @@
 #include "control/readiness/verdict.h"
 #include "cql/language/rewrite.h"
 #include "runtime/async.h"
+#include "sync/io/requester.h"
 
 namespace penumbra::control {
 
@@ -23,11 +24,6 @@ constexpr Nanos kServerCache = Seconds(5);
 constexpr Nanos kAttemptValidity = Seconds(600);
 /// A server's cache may last longer, and must not close a gate for good.
 constexpr Nanos kDifferenceValidity = Seconds(60);
-
-bool can_login(const RoleCatalog& catalog, const std::string& user) {
-    const auto role = catalog.roles.find(user);
-    return role != catalog.roles.end() && role->second.can_login;
-}
 
 }  // namespace
 
@@ -57,7 +53,7 @@ Task<Status> RightsCheck::read(Side side, Deadline by) {
     if (!read) co_return fail(read.error().in(fmt::format("the roles of the {}", routing::to_string(side))));
     // A change of LOGIN outdates an attempt, as a change of the password does.
     for (auto& [id, attempt] : cluster.attempts) {
-        const bool is_same = can_login(cluster.roles.value(), attempt.user) == can_login(read.value(), attempt.user);
+        const bool is_same = cluster.roles.value().can_log_in(attempt.user) == read.value().can_log_in(attempt.user);
         if (is_same || INJECT("control.keep_attempt_across_login")) continue;
         attempt.hash.reset();
         attempt.due_at = {};
@@ -114,10 +110,7 @@ Task<Status> RightsCheck::try_passwords(Side side, const std::vector<proxy::Usag
         std::vector<Task<Status>> tries;
         for (; !due.empty() && tries.size() < kLoginsAtOnce; due.pop_back())
             tries.push_back(try_password(side, due.back(), by));
-        auto answers = co_await when_all(std::move(tries));
-        for (auto& answer : answers) {
-            CO_TRY(std::move(answer));
-        }
+        AWAIT_OK(sync::all_succeed(std::move(tries)));
     }
     co_return ok();
 }

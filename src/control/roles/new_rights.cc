@@ -40,13 +40,8 @@ Access access_of(const RoleCatalog& catalog, const std::string& user) {
     return access;
 }
 
-bool can_log_in(const RoleCatalog& catalog, const std::string& user) {
-    const auto role = catalog.roles.find(user);
-    return role != catalog.roles.end() && role->second.can_login;
-}
-
 Access present_access(const RoleCatalog& catalog, const std::string& user) {
-    if (!can_log_in(catalog, user)) return {};
+    if (!catalog.can_log_in(user)) return {};
     auto access = access_of(catalog, user);
     access.is_superuser |= !catalog.checks_permissions;
     return access;
@@ -83,7 +78,7 @@ class UserComparison {
     void add_new_rights(std::vector<NewRight>& out) const {
         if (next_.checks_passwords) add_lost_restriction(out);
         if (!next_.checks_permissions) {
-            if (!can_log_in(current_, user_)) return add_new_login(out, "");
+            if (!current_.can_log_in(user_)) return add_new_login(out, "");
             // Schema and role changes still require the permission of the current primary.
             if (const auto right = new_right_on_rows(); !right.empty())
                 add(out, "", right + ", because permissions are not checked there", enable_checks(change_.next, next_));
@@ -93,7 +88,7 @@ class UserComparison {
         std::vector<NewRight> gained;
         const auto there = access_of(next_, name_there_);
         for (const auto& [role, through] : there.roles) add_rights_of(role, through, gained);
-        if (can_log_in(current_, user_) || gained.empty()) {
+        if (current_.can_log_in(user_) || gained.empty()) {
             out.insert(out.end(), gained.begin(), gained.end());
         } else {
             add_new_login(out, gained.size() == 1 ? gained.front().keyspace : "");
@@ -132,7 +127,7 @@ class UserComparison {
         if (here_.rights.has(permission, resource) || (change_.is_login_cluster && !is_on_rows)) return false;
         if (is_about_masks && !current_.has_masks) return false;
         if (resource == "<all roles>" || resource.starts_with("<role "))
-            return can_log_in(current_, user_) && !here_.rights.has(permission, "<all roles>");
+            return current_.can_log_in(user_) && !here_.rights.has(permission, "<all roles>");
         const auto keyspace = keyspace_of_resource(resource);
         const bool is_function = resource.starts_with("<function ") || resource.starts_with("<all functions");
         cluster::Rights grant;
@@ -167,7 +162,7 @@ class UserComparison {
     }
 
     void add_lost_restriction(std::vector<NewRight>& out) const {
-        if (!can_log_in(current_, user_)) return;
+        if (!current_.can_log_in(user_)) return;
         const auto& restriction = current_.roles.at(user_).restriction;
         if (restriction.empty() || !next_.roles.at(name_there_).restriction.empty()) return;
         add(out, "", "access from outside its " + restriction,
@@ -191,7 +186,7 @@ std::map<std::string, std::string> users_after(const RoleCatalog& current, const
         const auto mapped = change.names.find(user);
         const auto& there = mapped == change.names.end() ? user : mapped->second;
         // If the next primary checks no passwords, the current one checks the logins.
-        if (next.checks_passwords ? !can_log_in(next, there) : !role.can_login) continue;
+        if (next.checks_passwords ? !next.can_log_in(there) : !role.can_login) continue;
         if (mapped != change.names.end() && !role.can_login) continue;
         users[user] = there;
         taken.insert(there);

@@ -31,6 +31,8 @@ struct RoleCatalog {
     std::vector<std::string> skipped = {};  ///< what the cluster has for its roles and no copy carries
     bool checks_passwords = true;
     bool is_complete = true;  ///< false if it has only the roles of some users
+
+    bool can_log_in(const std::string& user) const { return roles.contains(user) && roles.at(user).can_login; }
 };
 
 /// The session's user must be a superuser, or have DESCRIBE on all roles. On ScyllaDB it then also needs SELECT on the

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <vector>
 
+#include "cql/types/type.h"
 #include "runtime/shard.h"
 
 namespace penumbra::control {
