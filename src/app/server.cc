@@ -382,7 +382,7 @@ Task<Status> Server::start_workers() {
             return changes.was_emptied_since(rows.keyspace, rows.table, since);
         return changes.was_cleared_since(rows.keyspace, rows.table, since);
     };
-    owed_ = std::make_unique<control::JournalOwed>(*journal_, *range_orders_, *follow_ups_, was_cleared);
+    owed_ = std::make_unique<control::OwedWrites>(*journal_, *range_orders_, *follow_ups_, was_cleared);
     prepared_ = std::make_unique<proxy::PreparedRegistry>(65536);
     prepared_store_ = std::make_unique<proxy::PreparedStore>(directory_, *prepared_);
     context_ = std::make_unique<proxy::ProxyContext>();

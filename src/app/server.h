@@ -142,7 +142,7 @@ class Server {
     std::unique_ptr<sync::FollowUps> follow_ups_;      ///< likewise
     std::unique_ptr<cluster::Cluster> source_, target_;
     std::unique_ptr<LiveClusterView> source_view_, target_view_;
-    std::unique_ptr<control::JournalOwed> owed_;
+    std::unique_ptr<control::OwedWrites> owed_;
     std::unique_ptr<proxy::PreparedRegistry> prepared_;
     std::unique_ptr<proxy::PreparedStore> prepared_store_;
     std::unique_ptr<proxy::ProxyContext> context_;

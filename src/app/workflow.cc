@@ -389,7 +389,7 @@ void Workflow::start_audit() {
               .rows = 1});
     };
     audit.resync = [this](const sync::WriteSample& sample) {
-        return sync::append_resync(context_.journal, control::stream_of(routing::other(sample.primary)),
+        return sync::append_resync(context_.journal, sync::write_stream(routing::other(sample.primary)),
                                    sample.scope.value(), sample.row);
     };
     audit.compare_partition = std::bind_front(&sync::Sampler::compare, work_->sampler.get());

@@ -171,8 +171,8 @@ Task<Status> RepairUndo::write(const Migration* migration, const sync::UndoEntry
     if (routing::is_shadowed(migration->phase)) {
         Bytes record;
         sync::encode_owed_resync({entry->keyspace, entry->table, entry->partition}, record);
-        AWAIT_VALUE(resync,
-                    sync::append_entry(&journal_, stream_of(routing::other(primary)), migration->id.value(), record));
+        AWAIT_VALUE(resync, sync::append_entry(&journal_, sync::write_stream(routing::other(primary)),
+                                               migration->id.value(), record));
     }
     auto permitted = guard_.permit(sync::WritePurpose::restore(migration->id, primary),
                                    sync::WrittenRow{entry->keyspace, entry->table, entry->partition});

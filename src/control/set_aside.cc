@@ -91,7 +91,7 @@ Task<Result<std::vector<SetAsideView>>> SetAside::list(std::optional<std::string
 Task<Result<std::vector<sync::OwedResync>>> SetAside::keep_key_only_inserts(journal::EntryInfo entry) {
     const auto* migration = coordinator_.book().find(routing::ScopeId(entry.scope));
     const bool is_for_shadow = migration != nullptr && routing::is_shadowed(migration->phase) &&
-                               stream_of(routing::primary_of(migration->phase)) != entry.stream;
+                               sync::write_stream(routing::primary_of(migration->phase)) != entry.stream;
     const auto& with = coordinator_.surroundings();
     auto schema = with.any_schema();
     if (!is_for_shadow || !schema || INJECT("control.discard_marker_ttl")) co_return std::vector<sync::OwedResync>();
@@ -101,16 +101,7 @@ Task<Result<std::vector<sync::OwedResync>>> SetAside::keep_key_only_inserts(jour
         return payload ? sync::find_key_only_inserts(payload.value(), *schema, *seen) : sync::KeyOnlyInserts();
     };
     const auto inserts = co_await call_on(background_, std::move(read));
-    if (inserts.lost_ttl) {
-        with.evidence.observations->add(sync::Observation::lost_ttls_of(routing::ScopeId(entry.scope)),
-                                        entry.appended_at / 1'000'000 + *inserts.lost_ttl + 1);
-    }
-    for (const auto& payload : inserts.payloads) {
-        // The TTL counts from the time of the client's write.
-        AWAIT_VALUE(const auto id,
-                    sync::append_entry(&journal_, entry.stream, entry.scope, payload, entry.appended_at));
-        journal_.release(id);
-    }
+    AWAIT_OK(sync::append_key_only_inserts(&journal_, entry, &inserts, with.evidence.observations.get()));
     co_return std::vector<sync::OwedResync>(inserts.rows.begin(), inserts.rows.end());
 }
 
@@ -144,7 +135,8 @@ Task<Status> SetAside::act(Action action, journal::SetAsideEntry entry) {
         coordinator_.surroundings().evidence.observations->lose_unsent_ttls(scope);
         auto& book = coordinator_.book();
         const auto* migration = book.find(scope);
-        const bool of_primary = migration && stream_of(routing::primary_of(migration->phase)) == entry.entry.stream;
+        const bool of_primary =
+            migration && sync::write_stream(routing::primary_of(migration->phase)) == entry.entry.stream;
         book.note(scope, event::WritesLost{"a rejected write was dropped", of_primary});
         AWAIT_OK(book.flush());
     }

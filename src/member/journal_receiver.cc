@@ -189,7 +189,7 @@ Task<Status> JournalReceiver::doubt_lost(fleet::Scopes scopes, sync::TableKeys t
         for (const auto* table : sync::tables_in_scope(*schema, {}, options.tenant_column)) {
             requests.push_back({BacklogItem::Kind::pending,
                                 {{},
-                                 control::stream_of(routing::other(primary)),
+                                 sync::write_stream(routing::other(primary)),
                                  routing::kDefaultScope.value(),
                                  Shard::here().clock().wall_micros()}});
             sync::encode_owed_resync({table->keyspace, table->name, {}}, requests.back().payload);

@@ -16,8 +16,8 @@
 namespace penumbra::control {
 
 journal::Owed OwedWrites::of(routing::Side side, routing::ScopeId scope) const {
-    auto owed = journal_.owed_of(stream_of(side), scope.value());
-    owed.entries += ranges_.unwritten(stream_of(side), scope);
+    auto owed = journal_.owed_of(sync::write_stream(side), scope.value());
+    owed.entries += ranges_.unwritten(sync::write_stream(side), scope);
     return owed;
 }
 journal::Owed OwedWrites::total() const {
@@ -40,24 +40,24 @@ sync::Drift OwedWrites::drift_of(routing::Side side, routing::ScopeId scope, con
 }
 
 bool OwedWrites::has_spilled_statements(routing::Side side, routing::ScopeId scope) const {
-    return journal_.spilled(stream_of(side), scope.value()).untagged.has_value();
+    return journal_.spilled(sync::write_stream(side), scope.value()).untagged.has_value();
 }
 bool OwedWrites::has_pending(routing::Side side, routing::ScopeId scope, const sync::OwedResync& row,
                              std::int64_t appended_by) const {
-    return ranges_.unwritten(stream_of(side), scope) > 0 ||
+    return ranges_.unwritten(sync::write_stream(side), scope) > 0 ||
            follow_ups_.rows().has_pending(side, scope, row, appended_by);
 }
 sync::Extent OwedWrites::rejected_rows(routing::Side shadow, routing::ScopeId scope) const {
     return sync::rejected_rows(journal_, shadow, scope);
 }
 void OwedWrites::forget(routing::Side side, routing::ScopeId scope) {
-    journal_.forget(stream_of(side), scope.value());
+    journal_.forget(sync::write_stream(side), scope.value());
     ranges_.forget(scope);
     for (const auto shadow : routing::kSides) journal_.forget(sync::follow_up_stream(shadow), scope.value());
 }
 
 void OwedWrites::seal(routing::Side side, routing::ScopeId scope) {
-    journal_.seal(stream_of(side), scope.value());
+    journal_.seal(sync::write_stream(side), scope.value());
 }
 
 void OwedWrites::forget(routing::ScopeId scope) {

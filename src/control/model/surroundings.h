@@ -176,16 +176,10 @@ class OwedWrites {
     sync::FollowUps& follow_ups_;
     WasCleared was_cleared_;
 };
-using JournalOwed = OwedWrites;
 
 /// How long a cluster may still apply a write of the migration that timed out while it was not shadowed. Nothing if
 /// none can.
 std::optional<Nanos> awaits_unshadowed_write(const Migration& migration, const OwedWrites& owed);
-
-/// The number of a side's stream in the journal.
-constexpr std::uint8_t stream_of(routing::Side side) {
-    return side == routing::Side::source ? 0 : 1;
-}
 
 /// What one job has to do.
 struct MoverOrder {

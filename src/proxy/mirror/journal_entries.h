@@ -69,7 +69,7 @@ class JournalEntries {
     Entries resyncs() { return encode_resyncs(nullptr); }
     /// The same, each with the writes of `share` to its rows.
     Entries resyncs(EffectShare share);
-    /// Adds statements for what an applied conditional write did and a resync cannot read: see KeyOnlyInsert and
+    /// Adds statements for what an applied conditional write did and a resync cannot read: see key_only_insert() and
     /// CollectionEffect. `element_times` is the primary's, and `now` is the time of this turn.
     void add_hidden_writes(Entries& entries, sync::ElementTimes element_times, SteadyTime now, Timestamps& timestamps);
 

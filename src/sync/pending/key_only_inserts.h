@@ -15,7 +15,7 @@ namespace penumbra::sync {
 /// The INSERTs of a pending write that leave only a row marker, in a table whose markers expire. No read shows that
 /// TTL, so a resync cannot replace them.
 ///
-/// proxy::is_key_only_insert() is narrower, because a plan knows no values. Null and unset values leave no cell either.
+/// proxy::key_only_insert() is narrower, because a plan knows no values. Null and unset values leave no cell either.
 struct KeyOnlyInserts {
     /// Each INSERT as a write of its own.
     std::vector<Bytes> payloads;
