@@ -66,6 +66,7 @@ Result<Endpoint> Listener::listen(const Endpoint& at, Accepted accepted, std::sh
 
 void Listener::close() {
     if (fd_ < 0) return;
+    Shard::here().cancel(retry_);
     Shard::here().unwatch(fd_, *this);
     ::close(fd_);
     fd_ = -1;
@@ -95,9 +96,8 @@ void Listener::accept_some() {
             log_.error("cannot accept connections; raise the limit of open files (ulimit -n)",
                        {kv("error", std::strerror(errno)), kv("more", dropped)});
         }
-        Shard::here().call_in(std::chrono::milliseconds(100), [this, fd_then = fd_] {
-            if (fd_ == fd_then) accept_some();
-        });
+        Shard::here().cancel(retry_);
+        retry_ = Shard::here().call_in(std::chrono::milliseconds(100), [this] { accept_some(); });
         return;
     }
 }

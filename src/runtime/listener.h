@@ -33,6 +33,7 @@ class Listener final : Watcher {
     void accept_some();
 
     int fd_ = -1;
+    TimerId retry_ = 0;  ///< after a failed accept
     Accepted accepted_;
     std::shared_ptr<ClientFiles> files_;
     Log log_{"listener"};
