@@ -61,6 +61,11 @@ CodePoint code_point_at(std::string_view text, std::size_t at) {
     return {value, length, true};
 }
 
+std::string_view whole_characters(std::string_view text, std::size_t bytes) {
+    while (bytes > 0 && bytes < text.size() && (static_cast<unsigned char>(text[bytes]) & 0xC0U) == 0x80U) --bytes;
+    return text.substr(0, bytes);
+}
+
 bool steers_terminal(char32_t point) {
     return is_in(kSteering, point);
 }

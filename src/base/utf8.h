@@ -14,6 +14,9 @@ struct CodePoint {
 /// `at` lies within the text.
 CodePoint code_point_at(std::string_view text, std::size_t at);
 
+/// The first `bytes` bytes of the text, or fewer if that would split a character.
+std::string_view whole_characters(std::string_view text, std::size_t bytes);
+
 /// Whether a terminal may do something else with it than show it: control characters, those that turn the direction of
 /// what follows, and those that take no place and change no letter.
 bool steers_terminal(char32_t point);

@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "base/capacities.h"
+#include "base/utf8.h"
 #include "journal/format.h"
 #include "journal/index.h"
 #include "journal/loader.h"
@@ -233,7 +234,7 @@ bool Journal::is_owed(EntryId id) const {
 }
 
 void Journal::set_aside(EntryId id, std::string reason) {
-    if (reason.size() > kMaxReasonBytes) reason.resize(kMaxReasonBytes);
+    reason.resize(whole_characters(reason, kMaxReasonBytes).size());
     const auto now = state_->clock.wall_micros();
     {
         const auto entries = state_->index->lock();

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "base/inject.h"
+#include "base/utf8.h"
 #include "cql/ddl/effect.h"
 #include "cql/language/parser.h"
 #include "cql/names/renamed_text.h"
@@ -86,7 +87,7 @@ bool is_in(const SchemaObject& object, const routing::Scope& scope) {
 
 std::string shortened(std::string text) {
     constexpr std::size_t kMost = 160;
-    if (text.size() > kMost) text = text.substr(0, kMost) + "…";
+    if (text.size() > kMost) text = std::string(whole_characters(text, kMost)) + "…";
     return text;
 }
 

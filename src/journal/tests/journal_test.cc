@@ -590,6 +590,13 @@ TEST_F(JournalTest, ASegmentThatCannotBeDeletedIsTriedAgain) {
     await([&] { return segments() == Strings{"2"}; });
 }
 
+TEST_F(JournalTest, ALongReasonEndsWithAWholeCharacter) {
+    const auto id = append_released("write");
+    const std::string kept(Journal::kMaxReasonBytes - 1, 'x');
+    journal->set_aside(id, kept + "é");
+    EXPECT_EQ(journal->set_aside_entry(id)->reason, kept);
+}
+
 TEST_F(JournalTest, ADamagedRecordIsNotReturned) {
     const auto id = append_released("precious");
     const auto file = std::string(kStream1) + "/00000000000000000001.segment";

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "base/enum_names.h"
+#include "base/utf8.h"
 #include "kube/yaml/text.h"
 
 namespace penumbra::kube {
@@ -33,7 +34,7 @@ std::string_view title(Verdict verdict) {
 std::string shortened(std::string_view text) {
     constexpr std::size_t kMost = 60;
     std::string out(text.substr(0, text.find('\n')));
-    if (out.size() < text.size() || out.size() > kMost) out = out.substr(0, kMost) + " ...";
+    if (out.size() < text.size() || out.size() > kMost) out = std::string(whole_characters(out, kMost)) + " ...";
     return out;
 }
 

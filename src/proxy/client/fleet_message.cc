@@ -1,5 +1,6 @@
 #include "proxy/client/fleet_message.h"
 
+#include "base/utf8.h"
 #include "cql/protocol/responses.h"
 #include "proxy/shard/shard_services.h"
 
@@ -17,7 +18,7 @@ Task<void> answer_fleet_message(ShardServices* shard, ClientPtr client, std::int
         if (done) {
             result = std::move(done).value();
         } else {
-            error = to_string(done.error()).substr(0, kLongestError);
+            error = whole_characters(to_string(done.error()), kLongestError);
         }
     } else if (mark) {
         context.on_message(std::move(body));

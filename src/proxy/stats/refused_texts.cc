@@ -3,12 +3,13 @@
 #include <algorithm>
 
 #include "base/capacities.h"
+#include "base/utf8.h"
 
 namespace penumbra::proxy {
 
 void RefusedTexts::add(std::span<const routing::ScopeId> scopes, routing::Side by, std::string_view shape,
                        std::string_view error, std::int64_t now) {
-    const std::string cut(shape.substr(0, kMaxText));
+    const std::string cut(whole_characters(shape, kMaxText));
     const std::lock_guard lock(mutex_);
     for (const auto scope : scopes) {
         auto& texts = texts_[scope];
@@ -21,7 +22,7 @@ void RefusedTexts::add(std::span<const routing::ScopeId> scopes, routing::Side b
             ++count_;
             found = texts.emplace(std::pair(by, cut), RefusedText{by, cut, {}, 0, 0}).first;
         }
-        found->second.error = error.substr(0, kMaxText);
+        found->second.error = whole_characters(error, kMaxText);
         found->second.last_at = now;
         ++found->second.times;
     }

@@ -7,6 +7,7 @@
 
 #include "base/capacities.h"
 #include "base/inject.h"
+#include "base/utf8.h"
 #include "cql/language/parser.h"
 
 namespace penumbra::proxy {
@@ -137,13 +138,9 @@ void Usage::add_statement(std::uint64_t shape, UsedStatement statement, SteadyTi
 
 void Usage::add_incident(Incident incident) {
     constexpr std::size_t kMaxIncidentText = 1024;
-    for (auto* text : {&incident.statement, &incident.detail}) {
-        if (text->size() <= kMaxIncidentText) continue;
-        // The stored form is JSON, so the cut must not split a character.
-        auto end = kMaxIncidentText;
-        while (end > 0 && (static_cast<unsigned char>((*text)[end]) & 0xC0U) == 0x80U) --end;
-        *text = text->substr(0, end);
-    }
+    // The stored form is JSON, so the cut must not split a character.
+    for (auto* text : {&incident.statement, &incident.detail})
+        text->resize(whole_characters(*text, kMaxIncidentText).size());
     const auto is_full = [this] { return incidents_.size() >= capacities().incidents; };
     const std::lock_guard lock(mutex_);
     if (is_full() && !incidents_.contains(incident.key()) && (!sweep(incident.seen_at) || is_full())) {

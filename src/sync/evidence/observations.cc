@@ -5,6 +5,7 @@
 
 #include "base/capacities.h"
 #include "base/inject.h"
+#include "base/utf8.h"
 
 namespace penumbra::sync {
 
@@ -29,12 +30,8 @@ std::int64_t resolution_of(Observation::Kind kind) {
 
 void Observations::add(Observation observation, std::int64_t now) {
     constexpr std::size_t kMaxShape = 1024;
-    if (observation.shape.size() > kMaxShape) {
-        // The stored form is JSON, so the cut must not split a character.
-        auto end = kMaxShape;
-        while (end > 0 && (static_cast<unsigned char>(observation.shape[end]) & 0xC0U) == 0x80U) --end;
-        observation.shape = observation.shape.substr(0, end);
-    }
+    // The stored form is JSON, so the cut must not split a character.
+    observation.shape.resize(whole_characters(observation.shape, kMaxShape).size());
     const auto kind = observation.kind;
     const std::lock_guard lock(mutex_);
     if (!is_detailed(observation) || detailed_[kind] < capacities().observations_per_kind ||
