@@ -341,10 +341,10 @@ std::vector<EntryInfo> Journal::owed(std::uint8_t stream, std::size_t limit) con
     return state_->index->owed(stream, limit);
 }
 
-Result<Bytes> Journal::read(EntryId id) const {
+Result<Bytes> Journal::read(EntryId id, ReadAhead* ahead) const {
     const auto place = state_->index->place(id);
     if (!place) return fail(Errc::not_found, fmt::format("journal entry {} is no longer pending", id.value()));
-    return place->read();
+    return ahead != nullptr ? place->read(*ahead) : place->read();
 }
 
 bool Journal::can_load(std::uint8_t stream) const {

@@ -124,6 +124,15 @@ struct SetAsideEntry {
     std::int64_t set_aside_at = 0;  ///< wall clock, microseconds
 };
 
+/// The bytes that follow the record which one reader has read last. Entries that are read in the order of their ids
+/// then share their system calls. It serves one stream of one journal, and one thread at a time.
+class ReadAhead {
+    friend struct Place;
+    std::uint64_t segment_ = 0;
+    std::uint64_t offset_ = 0;
+    Bytes bytes_;
+};
+
 /// Totals since open, for metrics. One writer each, read at any time.
 struct Figures {
     std::uint64_t records = 0;         ///< on disk
@@ -194,7 +203,7 @@ class Journal {
     /// The entry, if it is offered for replay.
     std::optional<EntryInfo> released(EntryId id) const;
     /// The payload; checksum verified. Blocks on the disk: call it on a Worker or a background shard.
-    Result<Bytes> read(EntryId id) const;
+    Result<Bytes> read(EntryId id, ReadAhead* ahead = nullptr) const;
 
     /// Whether a scope has spilled entries and room for them in memory. Takes no lock, and may be true without cause
     /// until the next load().

@@ -58,13 +58,11 @@ Result<Chunk> SegmentReader::chunk(std::uint32_t offset, std::size_t bytes) cons
     return out;
 }
 
-Result<Bytes> Place::read() const {
-    Bytes bytes(kRecordHeaderBytes + length);
-    TRY(const auto got, segment.file->read_at(offset, bytes));
-    Record record{.offset = offset, .payload = BytesView(bytes).subspan(kRecordHeaderBytes)};
+Result<BytesView> Place::payload_in(BytesView bytes) const {
     std::optional<StoredEntry> entry;
     const char* const wrong = [&]() -> const char* {
-        if (got < bytes.size()) return "the record is truncated";
+        if (bytes.size() < kRecordHeaderBytes + length) return "the record is truncated";
+        Record record{.offset = offset, .payload = bytes.subspan(kRecordHeaderBytes, length)};
         if (const char* header = decode_record_header(bytes, segment.id, offset, record.header)) return header;
         if (record.header.length != length) return "found a different record";
         if (!is_intact(record)) return "payload checksum mismatch";
@@ -77,8 +75,37 @@ Result<Bytes> Place::read() const {
                                 "before this entry is dropped",
                                 segment.path.native(), offset, wrong, info.scope));
     }
-    bytes.erase(bytes.begin(), bytes.end() - static_cast<std::ptrdiff_t>(entry->payload.size()));
+    return entry->payload;
+}
+
+Result<Bytes> Place::read() const {
+    Bytes bytes(kRecordHeaderBytes + length);
+    TRY(const auto got, segment.file->read_at(offset, bytes));
+    TRY(const auto payload, payload_in(BytesView(bytes).first(got)));
+    bytes.erase(bytes.begin(), bytes.end() - static_cast<std::ptrdiff_t>(payload.size()));
     return bytes;
+}
+
+Result<Bytes> Place::read(ReadAhead& ahead) const {
+    // Copying this much costs about as much as the system call, so a reader that jumps loses little.
+    constexpr std::uint64_t kReadAheadBytes = 8 << 10;
+    const std::uint64_t size = kRecordHeaderBytes + length;
+    if (size > kReadAheadBytes / 2) return read();
+    auto& bytes = ahead.bytes_;
+    if (ahead.segment_ != segment.id.value() || offset < ahead.offset_ ||
+        offset + size > ahead.offset_ + bytes.size()) {
+        ahead.segment_ = segment.id.value();
+        ahead.offset_ = offset;
+        // The file may still change behind its indexed end.
+        bytes.resize(std::min(kReadAheadBytes, segment.end - offset));
+        const auto got = segment.file->read_at(offset, bytes);
+        bytes.resize(got ? got.value() : 0);
+    }
+    if (const auto payload = payload_in(BytesView(bytes).subspan(offset - ahead.offset_)))
+        return copy_of(payload.value());
+    // The disk may have failed on another record, so only a read of this one decides.
+    bytes.clear();
+    return read();
 }
 
 }  // namespace penumbra::journal

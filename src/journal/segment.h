@@ -83,6 +83,10 @@ struct SegmentReader {
 struct Place {
     /// The caller's payload, with its checksum verified. Takes one read.
     Result<Bytes> read() const;
+    /// The same, without a read if `ahead` has the record.
+    Result<Bytes> read(ReadAhead& ahead) const;
+    /// `bytes` begin with the record.
+    Result<BytesView> payload_in(BytesView bytes) const;
 
     EntryInfo info;
     SegmentReader segment;

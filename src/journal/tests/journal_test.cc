@@ -597,6 +597,36 @@ TEST_F(JournalTest, ALongReasonEndsWithAWholeCharacter) {
     EXPECT_EQ(journal->set_aside_entry(id)->reason, kept);
 }
 
+TEST_F(JournalTest, AReaderInOrderGetsSmallEntriesFromOneRead) {
+    const auto ids = append_all({"first", "second", "third"});
+    ReadAhead ahead;
+    const auto read = [&](EntryId id) { return std::string(text_of(journal->read(id, &ahead).value())); };
+    EXPECT_EQ(read(ids[1].value()), "second");
+    const auto before = disk->bytes_read();
+    EXPECT_EQ(read(ids[2].value()), "third");
+    EXPECT_EQ(disk->bytes_read(), before);
+    EXPECT_EQ(read(ids[0].value()), "first");
+    EXPECT_EQ(read(append("later")), "later");
+    const std::string large(100'000, 'x');
+    EXPECT_EQ(read(append(large)), large);
+}
+
+TEST_F(JournalTest, AReaderKeepsNoFailureOfTheDisk) {
+    const auto id = append_released("precious");
+    const auto file = std::string(kStream1) + "/00000000000000000001.segment";
+    const auto whole = disk->contents(file);
+    auto bytes = whole;
+    bytes[kSegmentHeaderBytes + kRecordHeaderBytes] ^= 1;
+    disk->set_contents(file, bytes);
+    ReadAhead ahead;
+    EXPECT_EQ(journal->read(id, &ahead).error().code, Errc::corrupt);
+    disk->set_contents(file, whole);
+    disk->fail_reads(EIO);
+    EXPECT_EQ(journal->read(id, &ahead).error().code, Errc::io);
+    disk->fail_reads(0);
+    EXPECT_EQ(text_of(journal->read(id, &ahead).value()), "precious");
+}
+
 TEST_F(JournalTest, ADamagedRecordIsNotReturned) {
     const auto id = append_released("precious");
     const auto file = std::string(kStream1) + "/00000000000000000001.segment";

@@ -86,8 +86,8 @@ Result<Item> decode_item(const journal::EntryInfo& entry, BytesView payload, con
     return item;
 }
 
-Result<Statement> read_statement(const journal::Journal& journal, const Item& item) {
-    TRY(const auto payload, journal.read(item.id()));
+Result<Statement> read_statement(const journal::Journal& journal, const Item& item, journal::ReadAhead* ahead) {
+    TRY(const auto payload, journal.read(item.id(), ahead));
     TRY(auto write, decode_owed(payload));
     return std::get<Statement>(std::move(write));
 }

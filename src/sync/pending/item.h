@@ -87,6 +87,7 @@ using ItemPtr = std::shared_ptr<const Item>;
 /// Reads the payloads of all releases.
 Result<Item> decode_item(const journal::EntryInfo& entry, BytesView payload, const Clock& clock);
 /// Of an item that has one. Blocks on the disk.
-Result<Statement> read_statement(const journal::Journal& journal, const Item& item);
+Result<Statement> read_statement(const journal::Journal& journal, const Item& item,
+                                 journal::ReadAhead* ahead = nullptr);
 
 }  // namespace penumbra::sync

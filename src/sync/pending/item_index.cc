@@ -55,12 +55,13 @@ ItemIndex::Changes ItemIndex::refresh(Sweep sweep) {
     const auto offered = journal_.offered_since(stream_, position_);
     position_ = offered.position;
     Changes changes;
+    journal::ReadAhead ahead;
     for (const auto& entry : offered.entries) {
         if (const auto retried = items_.find(entry.id); retried != items_.end()) {
             changes.removed.push_back(retried->second);
             remove(entry.id);
         }
-        const auto payload = journal_.read(entry.id);
+        const auto payload = journal_.read(entry.id, &ahead);
         if (!payload && payload.error().code == Errc::not_found) continue;
         auto decoded =
             payload ? decode_item(entry, payload.value(), Shard::here().clock()) : Result<Item>(fail(payload.error()));

@@ -149,7 +149,7 @@ Task<std::optional<Statement>> Executor::with_present_names(const Transmission* 
 }
 
 Task<StepOutcome> Executor::send(RunningStep step) {
-    auto statement = read_statement(context_.journal, step.item());
+    auto statement = read_statement(context_.journal, step.item(), &read_ahead_);
     if (!statement) co_return outcome_of(statement.error());
     if (step.queued->acceptance) statement.value().acceptance = step.queued->acceptance;
     auto request = transmission(step.item(), statement.value(), context_.side);

@@ -74,6 +74,7 @@ class Executor {
 
     const ReplayContext& context_;
     Queue& queue_;
+    journal::ReadAhead read_ahead_;
     std::atomic<std::uint64_t> accepted_statements_{0};
     Log log_{"sync"};
 };
