@@ -70,7 +70,7 @@ ItemIndex::Changes ItemIndex::refresh(Sweep sweep) {
             continue;
         }
         const auto& item = items_[entry.id] = std::make_shared<const Item>(std::move(decoded).value());
-        for (const auto& key : keys_of(*item)) keys_.emplace(key, item.get());
+        unkeyed_.insert(item.get());
         changes.added.push_back(item);
     }
     const auto released = offered.released - std::min(offered.released, changes.unreadable.size());
@@ -87,12 +87,20 @@ ItemIndex::Changes ItemIndex::refresh(Sweep sweep) {
 
 void ItemIndex::remove(journal::EntryId id) {
     const auto found = items_.extract(id);
-    if (!found) return;
+    if (!found || unkeyed_.erase(found.mapped().get()) > 0) return;
     for (const auto& key : keys_of(*found.mapped())) keys_.erase(key);
 }
 
+const ItemIndex::Keys& ItemIndex::keys() const {
+    if (unkeyed_.empty()) return keys_;
+    for (const auto* item : std::exchange(unkeyed_, {})) {
+        for (const auto& key : keys_of(*item)) keys_.emplace(key, item);
+    }
+    return keys_;
+}
+
 const Item* ItemIndex::find_between(const Key& first, const Key& end, const Filter& accepts) const {
-    for (auto at = keys_.lower_bound(end); at != keys_.begin() && (--at)->first >= first;) {
+    for (auto at = keys().lower_bound(end); at != keys().begin() && (--at)->first >= first;) {
         if (at->first.position < end.position && accepts(*at->second)) return at->second;
     }
     return nullptr;
@@ -119,7 +127,7 @@ const Item* ItemIndex::next_retry(const Item& item, const Rows& rows, const Filt
     const auto own = key_of(Group::retries, item, &rows);
     auto end = own;
     end.position = kEnd;
-    for (auto at = keys_.upper_bound(own); at != keys_.end() && at->first < end; ++at) {
+    for (auto at = keys().upper_bound(own); at != keys().end() && at->first < end; ++at) {
         if (accepts(*at->second)) return at->second;
     }
     return nullptr;
@@ -136,7 +144,7 @@ std::vector<const Item*> ItemIndex::with_same_rows(const Item& item) const {
     auto end = first;
     first.position = {};
     end.position = kEnd;
-    for (auto at = keys_.lower_bound(first); at != keys_.end() && at->first < end; ++at) {
+    for (auto at = keys().lower_bound(first); at != keys().end() && at->first < end; ++at) {
         if (at->second->rows == item.rows) found.push_back(at->second);
     }
     return found;
@@ -144,8 +152,8 @@ std::vector<const Item*> ItemIndex::with_same_rows(const Item& item) const {
 
 std::vector<const Item*> ItemIndex::resyncs_of(routing::ScopeId scope) const {
     std::vector<const Item*> found;
-    for (auto at = keys_.lower_bound({Group::resyncs, scope});
-         at != keys_.end() && at->first.group == Group::resyncs && at->first.scope == scope; ++at)
+    for (auto at = keys().lower_bound({Group::resyncs, scope});
+         at != keys().end() && at->first.group == Group::resyncs && at->first.scope == scope; ++at)
         found.push_back(at->second);
     return found;
 }

@@ -6,6 +6,7 @@
 #include <limits>
 #include <map>
 #include <unordered_map>
+#include <unordered_set>
 #include <utility>
 #include <vector>
 
@@ -75,6 +76,10 @@ class ItemIndex {
         auto operator<=>(const Key&) const = default;
     };
 
+    using Keys = std::map<Key, const Item*>;
+
+    /// Of all items.
+    const Keys& keys() const;
     static Key key_of(Group group, const Item& item, const Rows* rows);
     static std::vector<Key> keys_of(const Item& item);
     const Item* find_between(const Key& first, const Key& end, const Filter& accepts) const;
@@ -83,7 +88,9 @@ class ItemIndex {
     const std::uint8_t stream_;
     std::uint64_t position_ = 0;  ///< see journal::Offered
     std::unordered_map<journal::EntryId, ItemPtr> items_;
-    std::map<Key, const Item*> keys_;
+    // An item gets its keys at the next search. A backlog of plain writes is replayed without one.
+    mutable Keys keys_;
+    mutable std::unordered_set<const Item*> unkeyed_;
 };
 
 }  // namespace penumbra::sync
