@@ -10,21 +10,43 @@
 #include "cql/language/parser.h"
 #include "cql/language/rewrite.h"
 #include "cql/types/scalars.h"
+#include "cql/types/text.h"
 #include "sync/pending/owed_edit.h"
 
 namespace penumbra::sync {
 
 namespace {
 
+/// True if the tables of the statement are known, had no default TTL, and have none on the cluster.
+bool has_no_default_ttl(const OwedStatement& statement, const cql::Schema* schema, SchemaState state) {
+    if (schema == nullptr || state == SchemaState::changing || statement.rows.empty()) return false;
+    return std::ranges::all_of(statement.rows, [&](const OwedResync& rows) {
+        const auto* table = schema->table(rows.keyspace, rows.table);
+        return table != nullptr && table->default_ttl == 0 &&
+               statement.default_ttls.of(rows.keyspace, rows.table).value_or(0) == 0;
+    });
+}
+
+bool may_name_ttl(std::string_view text) {
+    const auto lowercase = [](char c) { return cql::lowercase_of(c); };
+    return !std::ranges::search(text, std::string_view("ttl"), {}, lowercase).empty();
+}
+
 class TtlEdit : public OwedEdit {
   public:
-    TtlEdit(const cql::FrameView& frame, Seconds elapsed, const DefaultTtls& defaults, const cql::Schema* schema,
+    TtlEdit(const cql::FrameView& frame, Seconds elapsed, const OwedStatement& statement, const cql::Schema* schema,
             SchemaState state)
-        : OwedEdit(frame), elapsed_(elapsed.count()), defaults_(defaults), schema_(schema), state_(state) {}
+        : OwedEdit(frame),
+          elapsed_(elapsed.count()),
+          defaults_(statement.default_ttls),
+          schema_(schema),
+          state_(state),
+          has_no_default_(has_no_default_ttl(statement, schema, state)) {}
 
     /// Bound TTLs are changed in the frame.
     std::optional<std::string> apply(std::string_view text, std::string_view keyspace, const cql::ValuesView& values,
                                      const cql::ParametersView&) override {
+        if (has_no_default_ && !may_name_ttl(text)) return std::nullopt;  // spares most writes the parser
         const auto statement = cql::parse(text);
         if (!statement.complete) return std::nullopt;
         std::vector<std::string> with;  // keeps what `replacements` look at
@@ -94,6 +116,7 @@ class TtlEdit : public OwedEdit {
     const DefaultTtls& defaults_;
     const cql::Schema* schema_;
     SchemaState state_;
+    bool has_no_default_;
     TtlState ttls_ = TtlState::none;
 };
 
@@ -103,7 +126,7 @@ Result<OwedStatement> with_ttl_left(OwedStatement statement, Seconds elapsed, co
                                     SchemaState state) {
     if (INJECT("sync.take_present_default_ttl")) statement.default_ttls = {};
     TRY(const auto frame, cql::view_frame(statement.frame, cql::Direction::request));
-    TtlEdit change(frame, elapsed, statement.default_ttls, schema, state);
+    TtlEdit change(frame, elapsed, statement, schema, state);
     TRY(edit_owed(frame, change, statement));
     if (ttls) *ttls = change.ttls();
     return statement;

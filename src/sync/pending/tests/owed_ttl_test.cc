@@ -45,6 +45,7 @@ DefaultTtls stored_ttl(std::string_view table, std::int32_t ttl) {
 std::string added_to_insert(const std::string& table, DefaultTtls stored, SchemaState state = SchemaState::stable) {
     const auto text = "INSERT INTO ks." + table + " (k) VALUES (1)";
     OwedStatement statement;
+    statement.rows = {{"ks", table, {}}};
     statement.default_ttls = std::move(stored);
     cql::encode_query(statement.frame, {}, text, {});
     const auto known = schema();
@@ -65,6 +66,15 @@ TEST(OwedTtl, AWriteWithoutOneGetsNoLaterDefault) {
     EXPECT_EQ(added_to_insert("t", stored_ttl("t", 0), SchemaState::changing), " USING TTL 0");
     EXPECT_EQ(added_to_insert("t", stored_ttl("t", 0)), "");
     EXPECT_EQ(added_to_insert("t", {}, SchemaState::changing), "") << "an earlier release stored no default";
+}
+
+TEST(OwedTtl, ATableWithoutDefaultStillHasItsNamedTtlShortened) {
+    OwedStatement statement{.rows = {{"ks", "t", {}}}};
+    cql::encode_query(statement.frame, {}, "INSERT INTO ks.t (k) VALUES (1) using Ttl 50", {});
+    const auto known = schema();
+    const auto changed = with_ttl_left(std::move(statement), 30s, &known).value();
+    const auto frame = cql::view_frame(changed.frame, cql::Direction::request).value();
+    EXPECT_EQ(cql::decode_query(frame).value().query, "INSERT INTO ks.t (k) VALUES (1) using Ttl 20");
 }
 
 TEST(OwedTtl, AnUnsetMarkerStandsForTheDefault) {
