@@ -157,14 +157,14 @@ class PoolSession final : public Session {
 
     Task<Result<Bytes>> send(Bytes frame, std::string keyspace, Deadline by) override {
         std::optional<Endpoint> any;
-        auto reply = co_await send_to(&any, std::move(frame), std::move(keyspace), by);
+        auto reply = co_await send_to(&any, nullptr, std::move(frame), std::move(keyspace), by);
         co_return reply;
     }
 
-    Task<Result<Bytes>> send_to(std::optional<Endpoint>* node, Bytes frame, std::string keyspace,
-                                Deadline by) override {
+    Task<Result<Bytes>> send_to(std::optional<Endpoint>* node, const PartitionName* partition, Bytes frame,
+                                std::string keyspace, Deadline by) override {
         Endpoint used;
-        auto reply = co_await exchange(std::move(frame), std::move(keyspace), *node, bounded(by), &used);
+        auto reply = co_await exchange(std::move(frame), std::move(keyspace), *node, partition, bounded(by), &used);
         if (reply) *node = used;
         co_return reply;
     }
@@ -374,14 +374,17 @@ class PoolSession final : public Session {
         co_return result;
     }
 
-    Task<Result<Bytes>> exchange(Bytes frame, std::string keyspace, std::optional<Endpoint> node, Deadline by,
-                                 Endpoint* used) {
+    Task<Result<Bytes>> exchange(Bytes frame, std::string keyspace, std::optional<Endpoint> node,
+                                 const PartitionName* partition, Deadline by, Endpoint* used) {
         CO_TRY(auto view, cql::view_frame(frame, cql::Direction::request));
         const auto group = pool_.group({view.version(), std::move(keyspace), login_});
         CallRequest request(std::move(frame));
         Pool::Placement placement;
         placement.group = group.get();
         placement.node = node ? &*node : nullptr;
+        const auto table = partition != nullptr ? pool_.table(partition->keyspace, partition->table) : nullptr;
+        placement.table = table.get();
+        if (partition != nullptr) placement.token = partition->token;
         auto outcome = co_await sent(request, placement, request.outcome(), by);
         if (used) *used = request.node();
         co_return std::move(outcome.frame);
@@ -405,7 +408,7 @@ class PoolSession final : public Session {
         Bytes request;
         cql::encode_prepare(request, head, text);
         Endpoint used;
-        AWAIT_VALUE(auto reply, exchange(std::move(request), std::move(keyspace), node, by, &used));
+        AWAIT_VALUE(auto reply, exchange(std::move(request), std::move(keyspace), node, nullptr, by, &used));
         CO_TRY(auto frame, cql::view_frame(reply, cql::Direction::response));
         CO_TRY(auto prepared, cql::decode_prepared(frame));
         SessionStatement::Ids ids;

@@ -40,6 +40,12 @@ struct BoundStatement {
     std::span<const cql::CellView> values;  ///< one for each of its markers
 };
 
+struct PartitionName {
+    std::string_view keyspace;
+    std::string_view table;
+    cql::Token token;
+};
+
 /// Coroutine access to one cluster for everything that is not the request path: copy, verify, replay, system tables.
 /// Belongs to one shard (Cluster::session() of that shard) and shares its connections.
 class Session {
@@ -65,10 +71,10 @@ class Session {
     /// Sends one request frame (any stream id) to a node and gives the whole response frame, ERRORs included, as it
     /// came. `keyspace`: of the connection, empty for none.
     virtual Task<Result<Bytes>> send(Bytes frame, std::string keyspace, Deadline by) = 0;
-    /// The same to `node` and no other, if it names one; afterwards it names the one that was asked. The caller's until
-    /// the answer.
-    virtual Task<Result<Bytes>> send_to(std::optional<Endpoint>* node, Bytes frame, std::string keyspace,
-                                        Deadline by) = 0;
+    /// The same to `node` and no other, if it names one; afterwards it names the one that was asked. Otherwise it goes
+    /// to a replica of `partition`, if that is not null. Both are the caller's until the answer.
+    virtual Task<Result<Bytes>> send_to(std::optional<Endpoint>* node, const PartitionName* partition, Bytes frame,
+                                        std::string keyspace, Deadline by) = 0;
 
     /// The id under which the nodes of this cluster know the text; prepared on one of them if it is not known yet. Who
     /// is told UNPREPARED names the `node` that said so: it is prepared there, and that node's id is given. `keyspace`

@@ -19,9 +19,9 @@ class LeasedSession final : public cluster::Session {
     Task<Result<Bytes>> send(Bytes frame, std::string keyspace, Deadline by) override {
         return leased(session_->send(std::move(frame), std::move(keyspace), by));
     }
-    Task<Result<Bytes>> send_to(std::optional<Endpoint>* node, Bytes frame, std::string keyspace,
-                                Deadline by) override {
-        return leased(session_->send_to(node, std::move(frame), std::move(keyspace), by));
+    Task<Result<Bytes>> send_to(std::optional<Endpoint>* node, const cluster::PartitionName* partition, Bytes frame,
+                                std::string keyspace, Deadline by) override {
+        return leased(session_->send_to(node, partition, std::move(frame), std::move(keyspace), by));
     }
     Task<Result<Bytes>> prepare(std::string text, std::string keyspace, std::optional<Endpoint> node,
                                 Deadline by) override {

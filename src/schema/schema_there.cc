@@ -37,7 +37,7 @@ Task<Result<Bytes>> send_change(cluster::Session* session, std::optional<Endpoin
                                 std::string keyspace, Deadline by) {
     for (Nanos pause = Millis(50);; pause = std::min<Nanos>(2 * pause, Seconds(2))) {
         auto frame = cluster::text_request(cql::ProtocolVersion::v4, text);
-        auto sending = node ? session->send_to(node, std::move(frame), keyspace, by)
+        auto sending = node ? session->send_to(node, nullptr, std::move(frame), keyspace, by)
                             : session->send(std::move(frame), keyspace, by);
         auto reply = co_await std::move(sending);
         if (!lost_raft_race(reply) || by.passed(Shard::here().clock().now() + pause)) co_return reply;

@@ -111,6 +111,29 @@ def test_prepared_requests_are_coordinated_by_a_replica(penumbra, connect, sourc
     assert_requests_reach_replicas(session, source, keyspace, read, write)
 
 
+def test_pending_writes_are_coordinated_by_a_replica(penumbra, connect, source, target, keyspace) -> None:
+    """The three nodes are the target here."""
+    shadow = connect(source)
+    for direct in (connect(target), shadow):
+        make_table(direct, keyspace, "{'class': 'SimpleStrategy', 'replication_factor': 1}")
+    process = penumbra("--phase", "shadow_sync", source=target, target=source)
+    session = connect(process)
+    write = prepare(session, f"INSERT INTO {keyspace}.k (id, v) VALUES (7, ?)")
+    source.do("pause")
+    try:
+        eventually(lambda: process.http("GET", "/v1/status")[1]["clusters"]["target"]["state"] == "down", "the outage", 90)
+        execute_concurrent_with_args(session, write, [(value,) for value in range(3000)])
+    finally:
+        source.do("resume")
+    process.settled(120)
+
+    count = f"SELECT count FROM system_views.coordinator_write_latency WHERE keyspace_name = '{keyspace}'"
+    coordinated = {host.address: shadow.execute(count, host=host).one()[0] for host in shadow.cluster.metadata.all_hosts()}
+    (replica,) = replicas_of(endpoints_by_token(source, keyspace), 7)
+    # The first writes may go elsewhere, until the replica has a connection again.
+    assert coordinated[replica] > 2000, coordinated
+
+
 def test_three_nodes_with_the_manners_of_scylla(penumbra, connect, source, keyspace) -> None:
     """Each node behind a shim of its own, which shows the others at theirs."""
     nodes = sorted(node["address"] for node in source.status()["nodes"])

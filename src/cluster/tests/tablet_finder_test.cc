@@ -21,7 +21,7 @@ class RefusingSession final : public Session {
     }
     Task<Status> batch(std::vector<BoundStatement>, QueryOptions) override { co_return unasked(); }
     Task<Result<Bytes>> send(Bytes, std::string, Deadline) override { co_return unasked(); }
-    Task<Result<Bytes>> send_to(std::optional<Endpoint>*, Bytes, std::string, Deadline) override {
+    Task<Result<Bytes>> send_to(std::optional<Endpoint>*, const PartitionName*, Bytes, std::string, Deadline) override {
         co_return unasked();
     }
     Task<Result<Bytes>> prepare(std::string, std::string, std::optional<Endpoint>, Deadline) override {

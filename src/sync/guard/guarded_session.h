@@ -31,9 +31,9 @@ class GuardedSession {
                        cluster::QueryOptions options) const {
         return session_->batch(std::move(statements), std::move(options));
     }
-    Task<Result<Bytes>> send_to(WritePermit, std::optional<Endpoint>* node, Bytes frame, std::string keyspace,
-                                Deadline by) const {
-        return session_->send_to(node, std::move(frame), std::move(keyspace), by);
+    Task<Result<Bytes>> send_to(WritePermit, std::optional<Endpoint>* node, const cluster::PartitionName* partition,
+                                Bytes frame, std::string keyspace, Deadline by) const {
+        return session_->send_to(node, partition, std::move(frame), std::move(keyspace), by);
     }
 
     Task<Result<Bytes>> prepare(std::string text, std::string keyspace, std::optional<Endpoint> node,

@@ -5,6 +5,7 @@
 
 #include "base/inject.h"
 #include "cql/protocol/error_phrases.h"
+#include "cql/types/token.h"
 #include "sync/evidence/recent_writes.h"
 #include "sync/io/requester.h"
 #include "sync/pending/owed_frame.h"
@@ -17,6 +18,13 @@ namespace {
 
 constexpr std::int64_t kMicrosPerSecond = 1'000'000;
 constexpr int kPrepareAttempts = 4;
+
+/// Drivers route a batch by its first partition too.
+std::optional<cluster::PartitionName> first_partition(const Item& item) {
+    if (item.rows.empty() || item.rows.front().partition_key.empty()) return std::nullopt;
+    const auto& rows = item.rows.front();
+    return cluster::PartitionName{rows.keyspace, rows.table, cql::murmur3_token(rows.partition_key)};
+}
 
 }  // namespace
 
@@ -70,6 +78,7 @@ Result<WritePermit> Executor::permit(const Transmission& request) const {
 Task<Result<Acceptance>> Executor::exchange(const Transmission* request, const GuardedSession* to,
                                             Statement statement) {
     std::optional<Endpoint> node;  // A node that lacks a prepared statement gets it, and then the next attempt.
+    const auto partition = first_partition(*request->item);
     for (int attempt = 1;; ++attempt) {
         const auto by = Deadline::in(Shard::here().clock(), request->timeout);
         std::vector<Bytes> ids;
@@ -80,7 +89,8 @@ Task<Result<Acceptance>> Executor::exchange(const Transmission* request, const G
         }
         CO_TRY(auto frame, translate_frame(statement, ids));
         CO_TRY(auto permitted, permit(*request));
-        auto sending = to->send_to(std::move(permitted), &node, std::move(frame), statement.keyspace, by);
+        auto sending = to->send_to(std::move(permitted), &node, partition ? &*partition : nullptr, std::move(frame),
+                                   statement.keyspace, by);
         const auto reply = co_await std::move(sending);
         if (const auto accepted = Acceptance::of(reply)) co_return *accepted;
         const auto response = reply ? answer_of(reply.value()) : Status(fail(reply.error()));

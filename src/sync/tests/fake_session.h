@@ -75,10 +75,11 @@ class FakeSession final : public cluster::Session {
 
     Task<Result<Bytes>> send(Bytes frame, std::string keyspace, Deadline by) override {
         std::optional<Endpoint> any;
-        auto answered = co_await send_to(&any, std::move(frame), std::move(keyspace), by);
+        auto answered = co_await send_to(&any, nullptr, std::move(frame), std::move(keyspace), by);
         co_return answered;
     }
-    Task<Result<Bytes>> send_to(std::optional<Endpoint>* node, Bytes frame, std::string, Deadline) override {
+    Task<Result<Bytes>> send_to(std::optional<Endpoint>* node, const cluster::PartitionName*, Bytes frame, std::string,
+                                Deadline) override {
         if (!*node) *node = next_node();
         sent_at.push_back(Shard::here().clock().now());
         most_at_once = std::max(most_at_once, ++at_once_);
