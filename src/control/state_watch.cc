@@ -30,10 +30,11 @@ Task<void> StateWatch::store_observations(bool is_last) {
     auto& observations = *surroundings_.evidence.observations;
     const auto version = observations.version();
     if (version == stored_observations_) co_return;
-    auto stored_task =
-        book_.on_store([seen = observations.all()](StateStore& store) { return store.set_observations(seen); });
+    auto seen = observations.begin_store();
+    auto stored_task = book_.on_store([seen](StateStore& store) { return store.set_observations(seen); });
     const auto stored = co_await std::move(stored_task);
     if (stored) {
+        observations.end_store(std::move(seen));
         stored_observations_ = version;
         co_return;
     }

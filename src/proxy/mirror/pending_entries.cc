@@ -132,13 +132,14 @@ void PendingEntries::append(PendingForm form, const WriteOutcome& outcome) {
     const bool is_repeated = (outcome.primary.outcome == LegOutcome::ok || form == PendingForm::for_both) &&
                              form != PendingForm::rows && !shard_.journal_is_full();
     if (!is_repeated || request_.traits.mirroring == Mirroring::resync) raise_floors(shard_, request_, outcome);
+    progress_.needs_ranges = shard_.journal_is_full() && request_.touches_rows();
     const bool may_replay = outcome.acceptance || form == PendingForm::for_both;
     // An intent explains no difference to a verify, so it suffices only beside the write's follow-up.
     if (form == PendingForm::rows && !intents_.empty() && !outcome.is_decided() &&
         (may_change_late(request_, outcome, false) || INJECT("proxy.explain_by_intent_alone"))) {
         promote_intents();
         progress_.state = Owing::durable;
-    } else if (shard_.journal_is_full() && request_.touches_rows()) {
+    } else if (progress_.needs_ranges && !has_unrecorded_ttl()) {
         const bool has_memory = shard_.context().journal->resident_entries() < shard_.options().journal_most_entries;
         count_exceeded(has_memory ? Capacity::journal_bytes : Capacity::pending_entries);
         append_ranges();
@@ -239,6 +240,28 @@ void PendingEntries::append_ranges() {
     }
 }
 
+/// A crash forgets the TTLs of key-only rows that ranges stand for. Until the state says that such a TTL may be
+/// missing, the write therefore also gets its usual entries.
+bool PendingEntries::has_unrecorded_ttl() const {
+    const auto& context = shard_.context();
+    if (progress_.primary.outcome != LegOutcome::ok || !context.range_orders->has_reserve() ||
+        INJECT("proxy.leave_first_ttl_to_range"))
+        return false;
+    const auto now = Shard::here().clock().wall_micros() / 1'000'000;
+    std::int64_t expires = 0;
+    for (const auto& piece : request_.pieces) {
+        for (const auto& part : piece.plan->parts) {
+            const auto row = part.key_only ? key_only_order(part, piece.values, {}, now) : std::nullopt;
+            if (row) expires = std::max(expires, row->expires);
+        }
+    }
+    const auto is_recorded = [&](routing::ScopeId scope) {
+        return context.observations->is_stored(sync::Observation::unsent_ttls_of(scope), expires) ||
+               context.observations->is_stored(sync::Observation::lost_ttls_of(scope), expires);
+    };
+    return expires != 0 && !std::ranges::all_of(pending_scopes(request_), is_recorded);
+}
+
 /// A range does not say when a row expires that has only its key. A write that may not have been applied, such as the
 /// release of a lock, keeps the known expiry.
 void PendingEntries::note_row_marker_expiries() const {
@@ -263,13 +286,14 @@ void PendingEntries::note_row_marker_expiries() const {
             const auto written = oldest_timestamp(*piece.plan, piece.values, of_frame).value_or(of_frame);
             const bool fits = expiries.add(rows, is_applied ? std::optional(written) : std::nullopt, now);
             if (rows.expires == 0 || (fits && !is_applied) || INJECT("proxy.lose_ttl_silently")) continue;
-            constexpr std::int64_t kStep = 10;  // seconds; each new value is a write to the state
+            // Each new value is a write to the state. It is one step ahead, so that it covers the next INSERTs.
+            constexpr std::int64_t kStep = 10;  // seconds
             auto& observations = *shard_.context().observations;
             observations.add({sync::Observation::Kind::marker_ttl, part.keyspace, part.table}, micros);
             for (const auto scope : pending_scopes(request_)) {
                 if (!fits) expiries.lose(scope);
                 const auto of_scope = fits ? sync::Observation::unsent_ttls_of : sync::Observation::lost_ttls_of;
-                observations.add(of_scope(scope), (rows.expires / kStep + 1) * kStep);
+                observations.add(of_scope(scope), (rows.expires / kStep + 2) * kStep);
             }
         }
     }
@@ -279,7 +303,8 @@ void PendingEntries::on_appended(const Status& status) {
     if (!status) error_ = status.error();
     if (--progress_.appends_in_flight > 0) return;
     // A range is small, and may be in the journal already.
-    if (has_error() && !progress_.are_ranges && request_.touches_rows()) return append_ranges();
+    if ((has_error() || progress_.needs_ranges) && !progress_.are_ranges && request_.touches_rows())
+        return append_ranges();
     progress_.state = has_error() ? Owing::failed : Owing::durable;
     if (has_error()) {
         promote_intents();

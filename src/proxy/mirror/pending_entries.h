@@ -69,6 +69,7 @@ class PendingEntries {
     struct Progress {
         WriteRecord::State record_state = WriteRecord::State::ended;
         Owing state = Owing::no;
+        bool needs_ranges = false;  ///< The journal was full.
         bool are_ranges = false;
         bool needs_sender = false;  ///< see sync::Senders
         LegResult primary = {};     ///< as append() got it
@@ -90,6 +91,7 @@ class PendingEntries {
     void acknowledge_intents();
     /// The journal lacks something that this write requires, so a crash puts its rows in doubt.
     void keep_write(WriteRecord::State state) { progress_.record_state = std::max(progress_.record_state, state); }
+    bool has_unrecorded_ttl() const;
     void note_row_marker_expiries() const;
     bool has_error() const { return !error_.what.empty(); }
 

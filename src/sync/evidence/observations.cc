@@ -137,4 +137,24 @@ Observations::Seen Observations::all() const {
     return seen_;
 }
 
+Observations::Seen Observations::begin_store() {
+    const std::lock_guard lock(mutex_);
+    std::erase_if(stored_, [this](const auto& one) {
+        const auto next = seen_.find(one.first);
+        return next == seen_.end() || next->second < one.second;
+    });
+    return seen_;
+}
+
+void Observations::end_store(Seen stored) {
+    const std::lock_guard lock(mutex_);
+    stored_.swap(stored);
+}
+
+bool Observations::is_stored(const Observation& observation, std::int64_t value) const {
+    const std::lock_guard lock(mutex_);
+    const auto found = stored_.find(observation);
+    return found != stored_.end() && found->second >= value;
+}
+
 }  // namespace penumbra::sync

@@ -125,6 +125,11 @@ class Observations {
     /// Erases those that nothing has added since. Only a job that has read every row may call it.
     void end_recheck(const std::function<bool(const Observation&)>& matches);
     Seen all() const;
+    /// As all(), for a write to the state. Pass the result to end_store() if that write has succeeded.
+    Seen begin_store();
+    void end_store(Seen stored);
+    /// Whether the next process or leader would find the observation with at least that value.
+    bool is_stored(const Observation& observation, std::int64_t value) const;
     /// Grows with every change.
     std::uint64_t version() const { return changed_.version(); }
     const Notifier& changed() const { return changed_; }
@@ -134,6 +139,7 @@ class Observations {
 
     mutable std::mutex mutex_;
     Seen seen_;
+    Seen stored_;  ///< The state has at least these, also while a write to it is in flight.
     std::map<Observation::Kind, std::size_t> detailed_;  ///< how many name a statement, or a table and a migration
     Notifier changed_;
 };

@@ -65,6 +65,8 @@ class RangeOrders {
     /// says.
     void set_disk_low(bool low) { disk_low_.store(low, std::memory_order_relaxed); }
     bool is_disk_low() const { return disk_low_.load(std::memory_order_relaxed); }
+    /// Whether the journal can take a few further entries, and still has room for the orders of whole tables.
+    bool has_reserve() const { return !is_disk_low() && journal_.bytes_on_disk() < slices_until_; }
     /// Of the rows that such orders stand for.
     KeyOnlyEnds& ends() { return ends_; }
     /// Nothing more is written: call it before the journal closes. What is on its way there still ends here.

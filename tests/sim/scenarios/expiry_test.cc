@@ -95,6 +95,14 @@ void exceed_quota(Scenario& scenario) {
         ASSERT_TRUE(world.session.write(partition, large_insertion(partition.table(), 1, dice), dice));
 }
 
+/// Past the quota, only a token range stands for this INSERT. An earlier lock has made the state record its TTL.
+void insert_lock_as_range(Scenario& scenario, int name, int ttl) {
+    insert_lock(scenario, 9, ttl);
+    std::this_thread::sleep_for(Seconds(1));
+    insert_lock(scenario, name, ttl);
+    write_lock(scenario, "DELETE FROM shop.locks", "= 9");
+}
+
 std::string failover_report(Scenario& scenario) {
     return scenario.world().command({"failover", "--all", "--to", "target", "--dry-run", "-o", "json"}).output;
 }
@@ -629,11 +637,9 @@ TEST(Expiry, ALockWhoseTtlWasLostEndsAfterARestart) {
         restart_with(scenario, {.row_marker_expiries = 1});
         move_locks(scenario, 0, 0, Phase::shadow_sync);
         exceed_quota(scenario);
-        Client client(scenario.deployment().contact_points());
-        for (const int name : {1, 2}) {
-            ASSERT_TRUE(client.execute(
-                {fmt::format("INSERT INTO shop.locks (tenant_id, name) VALUES ('acme', {}) USING TTL 120", name)}));
-        }
+        insert_lock(scenario, 1, 120);
+        std::this_thread::sleep_for(Seconds(1));  // Only a range stands for the next lock.
+        insert_lock(scenario, 2, 120);
         scenario.set_links(Side::target, network::open);
         Scenario::await("the replay", Seconds(60), [&] { return scenario.migration("acme").pending == 0; });
         restart_with(scenario, {});
@@ -653,7 +659,7 @@ TEST(Expiry, ALockThatIsRenewedPastTheQuotaLivesOnTheShadow) {
         };
         for (const int name : {1, 2, 3}) insert(name, 90);
         exceed_quota(scenario);
-        insert(1, 600);
+        insert_lock_as_range(scenario, 1, 600);
         insert(2, 0);
         write_lock(scenario, "DELETE FROM shop.locks", "IN (8, 9)");
         scenario.set_links(Side::target, network::open);
@@ -781,7 +787,7 @@ TEST(Expiry, ARenewalThatARestartLosesLeavesNoShadowInStep) {
         move_locks(scenario, 0, 0, Phase::shadow_sync);
         insert_lock(scenario, 1, 0);
         exceed_quota(scenario);
-        insert_lock(scenario, 1, 120);
+        insert_lock_as_range(scenario, 1, 120);
         ASSERT_TRUE(scenario.deployment().stop(scenario.deployment().proxies().front()));
         scenario.set_links(Side::target, network::open);
         scenario.deployment().start_all();
@@ -797,13 +803,30 @@ TEST(Expiry, ARenewalThatARestartLosesLeavesNoShadowInStep) {
     });
 }
 
+TEST(Expiry, TheFirstRenewalPastTheQuotaSurvivesACrashAtOnce) {
+    Scenario::play({"small_quota"}, [](Scenario& scenario) {
+        move_locks(scenario, 0, 0, Phase::shadow_sync);
+        insert_lock(scenario, 1, 200);
+        exceed_quota(scenario);
+        insert_lock(scenario, 1, 600);
+        scenario.deployment().kill(scenario.deployment().proxies().front());
+        scenario.set_links(Side::target, network::open);
+        scenario.deployment().start_all();
+        Scenario::await("the replay", Seconds(60), [&] { return scenario.migration("acme").pending == 0; });
+        // No verify may copy the lock again.
+        scenario.set_links(Side::target, network::cut);
+        std::this_thread::sleep_for(Seconds(200));
+        EXPECT_EQ(rows_on_target(scenario), 1U);
+    });
+}
+
 TEST(Expiry, ARenewalPastTheQuotaThatTheShadowRefusesIsRejected) {
     Scenario::play({"small_quota"}, [](Scenario& scenario) {
         auto& world = scenario.world();
         move_locks(scenario, 0, 0, Phase::shadow_sync);
         insert_lock(scenario, 1, 0);
         exceed_quota(scenario);
-        insert_lock(scenario, 1, 600);
+        insert_lock_as_range(scenario, 1, 600);
         world.site(Side::target).cluster().refuse_statements_with("INSERT INTO shop.locks");
         scenario.set_links(Side::target, network::open);
         Scenario::await("the rejection", Seconds(120), [&] { return scenario.migration("acme").rejected == 1; });
