@@ -215,6 +215,31 @@ TEST(Repair, UndoCountsAndDropsSingleEntries) {
     });
 }
 
+// The saved difference is the shadow's surplus minus the updates that it had missed.
+TEST(Repair, UndoOfAllLeavesOutACounterThatHadPendingUpdates) {
+    Scenario::play({}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        Client client(scenario.deployment().contact_points());
+        const auto add = [](int count) {
+            return fmt::format("UPDATE shop.tallies SET n = n + {} WHERE tenant_id = 'acme'", count);
+        };
+        ASSERT_TRUE(client.execute({"CREATE TABLE shop.tallies (tenant_id text PRIMARY KEY, n counter)"}));
+        ASSERT_TRUE(client.execute({add(1)}));
+        scenario.begin("acme", Phase::shadow_sync);
+        world.explain_differences();
+        world.site(Side::target).execute(add(10));
+        ASSERT_FALSE(world.command({"verify", "acme"}).succeeded());
+        scenario.set_links(Side::target, network::cut);
+        std::this_thread::sleep_for(Seconds(10));  // The failure detector reports it.
+        ASSERT_TRUE(client.execute({add(3)}));
+        scenario.set_links(Side::target, network::open);
+        Scenario::await("the resync", Seconds(60), [&] { return scenario.migration("acme").pending == 0; });
+        ASSERT_THAT(world.command({"undo", "export", "acme"}).output, ::testing::HasSubstr("n = n + 7"));
+        succeed(world, {"undo", "restore", "acme", "--all"});
+        EXPECT_EQ(world.site(Side::source).cluster().read("SELECT n FROM shop.tallies").value().print(), "(4)");
+    });
+}
+
 void expect_undo_restores_no_row(Scenario& scenario) {
     auto& world = scenario.world();
     ASSERT_THAT(world.command({"undo", "export", "acme"}).output, ::testing::HasSubstr("SET n = 1"));
