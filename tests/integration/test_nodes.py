@@ -113,9 +113,8 @@ def test_prepared_requests_are_coordinated_by_a_replica(penumbra, connect, sourc
 
 def test_pending_writes_are_coordinated_by_a_replica(penumbra, connect, source, target, keyspace) -> None:
     """The three nodes are the target here."""
-    shadow = connect(source)
-    for direct in (connect(target), shadow):
-        make_table(direct, keyspace, "{'class': 'SimpleStrategy', 'replication_factor': 1}")
+    for cluster in (source, target):
+        make_table(connect(cluster), keyspace, "{'class': 'SimpleStrategy', 'replication_factor': 1}")
     process = penumbra("--phase", "shadow_sync", source=target, target=source)
     session = connect(process)
     write = prepare(session, f"INSERT INTO {keyspace}.k (id, v) VALUES (7, ?)")
@@ -128,10 +127,10 @@ def test_pending_writes_are_coordinated_by_a_replica(penumbra, connect, source, 
     process.settled(120)
 
     count = f"SELECT count FROM system_views.coordinator_write_latency WHERE keyspace_name = '{keyspace}'"
-    coordinated = {host.address: shadow.execute(count, host=host).one()[0] for host in shadow.cluster.metadata.all_hosts()}
     (replica,) = replicas_of(endpoints_by_token(source, keyspace), 7)
+    on_replica = connect(dataclasses.replace(source, contact_point=f"{replica}:9042"))
     # The first writes may go elsewhere, until the replica has a connection again.
-    assert coordinated[replica] > 2000, coordinated
+    assert on_replica.execute(count).one()[0] > 2000
 
 
 def test_three_nodes_with_the_manners_of_scylla(penumbra, connect, source, keyspace) -> None:
