@@ -151,11 +151,14 @@ class JournalQuota : public ::testing::Test {
             act(Does::times_out, asked);
         };
     }
-    /// What is owed once the client has got its answers.
-    std::vector<sync::OwedResync> owed_for(std::initializer_list<const char*> texts) {
+    void write(std::initializer_list<const char*> texts) {
         auto client = world.client();
         for (const auto* text : texts) EXPECT_TRUE(Client::is_result(client->run(text))) << text;
         world.settle();
+    }
+    /// What is owed once the client has got its answers.
+    std::vector<sync::OwedResync> owed_for(std::initializer_list<const char*> texts) {
+        write(texts);
         std::vector<sync::OwedResync> orders;
         for (const auto& one : world.owed(world.shadow_side())) orders.push_back(std::get<sync::OwedResync>(one));
         return orders;
@@ -217,10 +220,10 @@ TEST_F(JournalQuota, TheEndOfALockIsKnownUntilItsRowIsWrittenOtherwise) {
         const auto at = world.range_orders->ends().of("app", "rows", key);
         return at == 0 ? 0 : at - Clock::system().wall_micros() / 1'000'000;
     };
-    owed_for({"INSERT INTO app.rows (tenant, id) VALUES ('acme', 1) IF NOT EXISTS USING TTL 600"});
+    write({"INSERT INTO app.rows (tenant, id) VALUES ('acme', 1) IF NOT EXISTS USING TTL 600"});
     EXPECT_GT(end(), 500);
     EXPECT_LE(end(), 600);
-    owed_for({"INSERT INTO app.rows (tenant, id) VALUES ('acme', 2)", "DELETE FROM app.rows WHERE tenant = 'other'"});
+    write({"INSERT INTO app.rows (tenant, id) VALUES ('acme', 2)", "DELETE FROM app.rows WHERE tenant = 'other'"});
     EXPECT_GT(end(), 500) << "other rows";
     world.primary().on_request = [](const auto& asked) { asked.server->error(asked, ErrorCode::write_timeout); };
     auto client = world.client();
@@ -229,7 +232,7 @@ TEST_F(JournalQuota, TheEndOfALockIsKnownUntilItsRowIsWrittenOtherwise) {
     world.settle();
     EXPECT_GT(end(), 500) << "the lock may still be there";
     world.primary().on_request = [](const auto& asked) { asked.server->obey(asked); };
-    owed_for({"INSERT INTO app.rows (tenant, id) VALUES ('acme', 1)"});
+    write({"INSERT INTO app.rows (tenant, id) VALUES ('acme', 1)"});
     EXPECT_EQ(end(), 0);
 }
 
