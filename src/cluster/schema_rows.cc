@@ -71,7 +71,7 @@ Task<Result<SystemSchemaRows>> read_schema_rows(ControlConnection* control, Topo
     } else {
         wanted.push_back({"column_masks", "*", &further.column_masks, true});
     }
-    // Asked at once: a load is awaited by whoever changes the schema.
+    // The reads run in parallel, because a schema change waits for this load.
     std::vector<Task<Result<cql::Rows>>> reads;
     reads.reserve(wanted.size());
     for (const auto& one : wanted)
