@@ -36,7 +36,7 @@ endif()
 
 # The layers of src/README.md, bottom first.
 foreach(module base runtime config metrics storage http etcd cql routing fleet cluster journal sync schema proxy control
-    member admin kube cli app)
+    upgrade member admin kube cli app)
   add_subdirectory(src/${module})
 endforeach()
 if(PENUMBRA_TESTS AND NOT PENUMBRA_SANITIZE AND NOT CMAKE_CROSSCOMPILING)

@@ -1,5 +1,5 @@
 penumbra_module(app COLD
-  USES base runtime storage http etcd config metrics cql routing cluster journal sync schema fleet proxy control member admin kube cli
+  USES base runtime storage http etcd config metrics cql routing cluster journal sync schema fleet proxy control upgrade member admin kube cli
   FOLDERS process settings commands .
   LIBS fmt::fmt yaml-cpp Boost::json minizip)
 
