@@ -7,7 +7,7 @@ name: penumbra
 
 services:
   cassandra:
-    image: cassandra:4.1.9
+    image: cassandra:4.1.10
     environment:
       MAX_HEAP_SIZE: 1G
       HEAP_NEWSIZE: 200M

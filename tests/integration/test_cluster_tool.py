@@ -20,7 +20,7 @@ import support
 from support import SPARE_ADDRESS, SPARE_NAME, CassandraCluster, run_tool
 
 sys.path.insert(0, str(support.ROOT / "tools"))
-from penumbra_tools.cassandra import Node, NodeSpec  # noqa: E402
+from penumbra_tools.cassandra import RELEASES, Node, NodeSpec  # noqa: E402
 
 
 @pytest.fixture
@@ -37,7 +37,7 @@ def _release(cluster: CassandraCluster, kind: str) -> str:
 
 
 def test_both_versions_answer(source: CassandraCluster, target: CassandraCluster, connect, request) -> None:
-    for cluster, side, version in ((source, "source", "4.1.9"), (target, "target", "5.0.5")):
+    for cluster, side, version in ((source, "source", RELEASES["4.1"]), (target, "target", RELEASES["5.0"])):
         assert cluster.version == version
         release = _release(cluster, request.config.getoption(f"--{side}-kind"))
         assert connect(cluster).execute("SELECT release_version FROM system.local").one()[0] == release
@@ -93,7 +93,7 @@ def test_a_node_that_cannot_start_shows_its_log(spare: list[str]) -> None:
     done = run_tool("up", SPARE_NAME, "--version", "5.0", "--address", SPARE_ADDRESS, "--set", "num_tokens=-1",
                     check=False)
     assert done.returncode == 1
-    assert f"node 1 of {SPARE_NAME} (5.0.5) ended before it was ready: exit" in done.stderr
+    assert f"node 1 of {SPARE_NAME} ({RELEASES['5.0']}) ended before it was ready: exit" in done.stderr
     assert "num_tokens" in done.stderr
     assert "/node1/logs/" in done.stderr
 
@@ -179,7 +179,7 @@ def test_passwords_and_tls(spare: list[str], connect) -> None:
     # Host names are checked: the certificate carries the node's address.
     session = connect(cluster, auth_provider=login, ssl_context=context,
                       ssl_options={"server_hostname": SPARE_ADDRESS})
-    assert session.execute("SELECT release_version FROM system.local").one()[0] == "4.1.9"
+    assert session.execute("SELECT release_version FROM system.local").one()[0] == RELEASES["4.1"]
     with pytest.raises(NoHostAvailable):
         connect(cluster, auth_provider=login, timeout=3.0)
     with pytest.raises(NoHostAvailable):

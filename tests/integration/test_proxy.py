@@ -71,7 +71,7 @@ def assert_equal(source, target, room: str, tenant: uuid.UUID, count: int | None
 # --- what clients see ------------------------------------------------------------------------------------------------
 
 def shown_version(source) -> str:
-    return "3.0.8" if source.is_scylla else "4.1.9"
+    return "3.0.8" if source.is_scylla else source.version
 
 
 def test_the_proxy_is_the_only_node(front, connect, source) -> None:
