@@ -58,9 +58,7 @@ bool ClusterRoles::needs_stand_in(routing::Side side) const {
     const auto& cluster = *with_.clusters[static_cast<std::size_t>(side)];
     if (records_[static_cast<std::size_t>(side)].is_rebuilt || cluster.is_down() || !cluster.schema()) return true;
     // A node checks a password at a quorum.
-    if (minority_since_ && Shard::here().clock().now() - *minority_since_ >= kMinorityGrace &&
-        !INJECT("app.log_in_without_quorum"))
-        return true;
+    if (minority_since_ && Shard::here().clock().now() - *minority_since_ >= kMinorityGrace) return true;
     // A cluster that returns gets its role back when it has the changes that it missed.
     return (chosen_.stand_in && !cluster.is_connected()) || lacks_changes(side);
 }
@@ -96,8 +94,7 @@ bool ClusterRoles::has_taken_over(routing::Side side) const {
     // A CDC reader requires the system tables of the cluster whose log it reads.
     if (shadow && std::ranges::any_of(shadow->tables(), &cql::Table::has_cdc_log)) return false;
     // A table that the stand-in lacks would take the default route, which leads to the shadow.
-    return control::user_tables({own, shadow}) == control::user_tables({own, nullptr}) &&
-           !INJECT("app.log_in_on_shadow");
+    return control::user_tables({own, shadow}) == control::user_tables({own, nullptr});
 }
 
 routing::Availability ClusterRoles::choose(const routing::PhaseSet& migration_phases) {

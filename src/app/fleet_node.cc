@@ -6,7 +6,6 @@
 #include <fmt/format.h>
 
 #include "base/host_name.h"
-#include "base/inject.h"
 #include "control/checks/first_look.h"
 #include "member/abandoned_write_call.h"
 #include "member/calls.h"
@@ -212,7 +211,7 @@ fleet::Scopes FleetNode::written_tables() {
         // The journal of the last leader may be lost from the start. A term without a leader may lie in between.
         if (!record.journals.empty()) {
             const auto& last = record.journals.rbegin()->second;
-            if (last.member != self_ && !INJECT("app.keep_tables_of_earlier_term")) recent.forget_earlier_terms();
+            if (last.member != self_) recent.forget_earlier_terms();
             recent.tables().note(member::tables_of(last), recent.now());
         }
         for (const auto side : routing::kSides) recent.inherit(side, {});

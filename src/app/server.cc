@@ -226,7 +226,7 @@ Result<cql::KeyspaceMapPtr> Server::keyspace_map() {
         stored.keyspace_map = rest.keyspace_map;
         TRY(stored.migrations, store_->migrations());
     }
-    auto map = choose_keyspace_map(settings_, INJECT("app.forget_keyspace_map") ? "" : stored.keyspace_map);
+    auto map = choose_keyspace_map(settings_, stored.keyspace_map);
     if (!map) return fail(map.error().in("--map-keyspace"));
     TRY(control::check_keyspace_map(stored, map.value().get()));
     return map;
@@ -377,10 +377,7 @@ Task<Status> Server::start_workers() {
     source_view_ = std::make_unique<LiveClusterView>(*source_, routing::Side::source, *known_clusters_);
     target_view_ = std::make_unique<LiveClusterView>(*target_, routing::Side::target, *known_clusters_);
     const auto was_cleared = [this](const sync::OwedResync& rows, std::int64_t since) {
-        const auto& changes = *context_->owed_schema;
-        if (INJECT("app.explain_loss_by_dropped_column"))
-            return changes.was_emptied_since(rows.keyspace, rows.table, since);
-        return changes.was_cleared_since(rows.keyspace, rows.table, since);
+        return context_->owed_schema->was_cleared_since(rows.keyspace, rows.table, since);
     };
     owed_ = std::make_unique<control::OwedWrites>(*journal_, *range_orders_, *follow_ups_, was_cleared);
     prepared_ = std::make_unique<proxy::PreparedRegistry>(65536);

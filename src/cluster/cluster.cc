@@ -4,7 +4,6 @@
 
 #include <fmt/format.h>
 
-#include "base/inject.h"
 #include "cluster/schema_rows.h"
 
 namespace penumbra::cluster {
@@ -171,7 +170,7 @@ Task<void> Cluster::follow_events() {
     const auto must_retry = [&](std::string_view message, const Status& loaded) {
         if (std::uint64_t more = 0; !loaded && limit.pass(control_.now(), more))
             log_.warn(message, {kv("cluster", name()), kv("error", loaded.error().what), kv("more", more)});
-        return !loaded && !INJECT("cluster.forget_failed_load");
+        return !loaded;
     };
     for (bool retries_topology = false, retries_schema = false; is_up();) {
         wake_ = {};

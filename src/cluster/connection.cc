@@ -4,7 +4,6 @@
 
 #include <fmt/format.h>
 
-#include "base/inject.h"
 #include "cluster/table_route.h"
 #include "cql/protocol/requests.h"
 
@@ -223,7 +222,7 @@ void Connection::close(const Error& why) {
     Shard::here().cancel(silence_timer_);
     Shard::here().cancel(stall_timer_);
     // A write that a broken link has held must not reach the node long after its timeout.
-    if (in_flight() > 0 && !INJECT("cluster.deliver_after_close")) stream_->reset();
+    if (in_flight() > 0) stream_->reset();
     stream_->close();
     // The owner hears first, so that a request that is sent again goes to another node.
     if (auto* owner = std::exchange(owner_, nullptr)) owner->on_connection_lost(*this, why);

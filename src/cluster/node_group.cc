@@ -5,7 +5,6 @@
 #include <fmt/format.h>
 
 #include "base/capacities.h"
-#include "base/inject.h"
 #include "cluster/pool.h"
 #include "cluster/table_route.h"
 #include "cql/protocol/error_message.h"
@@ -342,7 +341,7 @@ void NodeGroup::attempt_failed(const Error& why, std::int32_t shard, Nanos least
     }
     // A refusal shows that the node is up, so NodeGroup resets the backoff of the outage. A pending CREATE ROLE may
     // make the login valid a moment later.
-    if (is_refusal(why) && !is_refusal(last_error_) && !INJECT("cluster.refuse_for_outage_pause")) failures_ = 0;
+    if (is_refusal(why) && !is_refusal(last_error_)) failures_ = 0;
     last_error_ = why;
     if (key_.login && cql::has_code(why, cql::ErrorCode::bad_credentials)) pool_.login_refused().notify();
     // A keyspace that does not exist is the request's error, not the node's: no pause, or a later CREATE would wait for

@@ -6,7 +6,6 @@
 
 #include <fmt/format.h>
 
-#include "base/inject.h"
 #include "cql/protocol/error_message.h"
 #include "cql/protocol/responses.h"
 
@@ -177,7 +176,7 @@ void Pool::disconnect(const Endpoint& node, const Error& why) {
     }
     // A login that fails may resume at once, and end or create attempts.
     LoginAttempts left;
-    if (!INJECT("cluster.await_stalled_login")) left.swap(attempts_);
+    left.swap(attempts_);
     while (!left.empty()) {
         attempts_.splice(attempts_.end(), left, left.begin());
         attempts_.back().disconnect(node, why);

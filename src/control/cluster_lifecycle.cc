@@ -4,7 +4,6 @@
 
 #include <fmt/format.h>
 
-#include "base/inject.h"
 #include "control/coordinator.h"
 #include "control/model/listing.h"
 #include "control/model/refusals.h"
@@ -116,7 +115,7 @@ Task<Status> ClusterLifecycle::replace(Side side, std::vector<std::string> hosts
 Result<std::vector<std::string>> ClusterLifecycle::lifetime_notes(Side retired) const {
     std::map<std::string, std::vector<std::string>> names_by_detail;
     for (const auto& [id, migration] : book_.all()) {
-        if (!routing::is_shadowed(migration.phase) || INJECT("control.retire_without_lifetimes")) continue;
+        if (!routing::is_shadowed(migration.phase)) continue;
         const auto gate = coordinator_.facts().lifetimes_on(migration, routing::other(retired));
         if (!gate.passed && coordinator_.surroundings().cluster(retired).is_up())
             return fail(Errc::conflict, fmt::format("{}: lifetimes_over: {}", migration.name, gate.detail));

@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "base/capacities.h"
-#include "base/inject.h"
 #include "control/checks/others_rows.h"
 #include "control/model/overlaps.h"
 #include "control/model/refusals.h"
@@ -55,7 +54,7 @@ Task<Status> Coordinator::start() {
         if (!resumed) log_.error("cannot resume a job", {kv("job", job.id), kv("error", resumed.error())});
     }
     // A cluster may have restarted unseen, so the first status would be wrong. A new leader must not delay its clients.
-    if (surroundings_.others == nullptr && !INJECT("control.report_before_restart_check")) co_await restarts_.poll();
+    if (surroundings_.others == nullptr) co_await restarts_.poll();
     co_await state_watch_.see_disk();
     state_watch_.see_journal_demand();
     const auto journal = surroundings_.owed.bytes();
@@ -107,9 +106,7 @@ Task<Status> Coordinator::load() {
 
     AWAIT_VALUE(const auto seen, book_.on_store(&StateStore::observations));
     for (const auto& [observation, at] : seen) surroundings_.evidence.observations->add(observation, at);
-    for (const auto& [id, migration] : book_.all()) {
-        if (!INJECT("control.forget_unsent_ttls")) surroundings_.evidence.observations->lose_unsent_ttls(id);
-    }
+    for (const auto& [id, migration] : book_.all()) surroundings_.evidence.observations->lose_unsent_ttls(id);
     surroundings_.evidence.floors->recall(Shard::here().clock().wall_micros());
     auto followed = co_await keep_shared_tables();
     if (followed) followed = co_await takeovers_.load();
@@ -201,8 +198,7 @@ void Coordinator::follow_proof(routing::ScopeId scope) {
 
 bool Coordinator::may_sample(routing::ScopeId id, const sync::ReplayScope& scope) const {
     // The sampler leaves out the partitions of a few rejected writes, which may wait for an operator for days.
-    const auto most_rejected = INJECT("control.no_sample_after_rejection") ? 0 : capacities().sampled_rejections;
-    if (surroundings_.owed.of(routing::other(scope.primary), id).set_aside > most_rejected) {
+    if (surroundings_.owed.of(routing::other(scope.primary), id).set_aside > capacities().sampled_rejections) {
         count_exceeded(Capacity::sampled_rejections);
         return false;
     }
@@ -306,9 +302,9 @@ Task<void> Coordinator::follow_state(Coordinator* self) {
 
 Task<Status> Coordinator::store_job_evidence(bool is_repair) {
     // The gates must know the job's guesses for as long as its rows count as copied.
-    if (!INJECT("control.store_job_before_guesses")) co_await state_watch_.store_observations(false);
+    co_await state_watch_.store_observations(false);
     // A repaired row is proven only once a successor would doubt its table after a power loss of the shadow.
-    if (!is_repair || !surroundings_.announce_tables || INJECT("control.prove_unannounced_repair")) co_return ok();
+    if (!is_repair || !surroundings_.announce_tables) co_return ok();
     auto announced = co_await surroundings_.announce_tables();
     co_return announced;
 }

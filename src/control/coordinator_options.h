@@ -9,7 +9,6 @@
 #include <vector>
 
 #include "base/clock.h"
-#include "base/inject.h"
 #include "control/model/data_gates.h"
 #include "journal/journal.h"
 #include "routing/phase.h"
@@ -59,7 +58,7 @@ struct CoordinatorOptions {
 inline std::uint64_t pending_limit(const journal::Owed& pending, const CoordinatorOptions& options) {
     const Micros age(Shard::here().clock().wall_micros() - pending.oldest_appended_at);
     if (age < options.hold_timeout / 2) return std::max(pending.entries, options.owed_allowed);
-    const bool are_recent = age < 2 * options.drain_patience && !INJECT("control.count_comparisons_of_hot_row");
+    const bool are_recent = age < 2 * options.drain_patience;
     return options.owed_allowed + (are_recent ? pending.tagged(sync::tag::kCompares) : 0);
 }
 

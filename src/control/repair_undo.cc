@@ -110,8 +110,7 @@ Task<Result<bool>> RepairUndo::restore(const Migration* migration, const sync::U
     // A deletion that reached this cluster as a repair has its own tombstone on the former primary alone.
     if (chosen == Chosen::with_all && entry->cluster == side && !INJECT("control.undo_deletions")) co_return false;
     // A copy carries no tombstones, so its cluster lacks the deletions from before the shadowing.
-    if (chosen == Chosen::with_all && is_earlier && side == copied && !INJECT("control.undo_unshadowed_deletions"))
-        co_return false;
+    if (chosen == Chosen::with_all && is_earlier && side == copied) co_return false;
     const auto primary = primary_of(*migration);
     const auto schema = primary.schema();
     if (!schema) co_return fail(Errc::unavailable, "the schema of the primary is not loaded yet");
@@ -121,7 +120,7 @@ Task<Result<bool>> RepairUndo::restore(const Migration* migration, const sync::U
         // The id is that of the table on the cluster that the repair read.
         const bool is_recreated =
             entry->cluster != side && !entry->table_id.empty() && entry->table_id != to_string(table->id);
-        if (is_recreated && !INJECT("control.undo_into_new_table")) co_return false;
+        if (is_recreated) co_return false;
         // An original value has outlasted every TRUNCATE from before the shadowing, such as the target's after a trial.
         AWAIT_VALUE(const bool is_deleted, was_emptied(primary, entry, may_be_stale ? 0 : shadow_since));
         if (is_deleted) co_return false;
@@ -131,8 +130,7 @@ Task<Result<bool>> RepairUndo::restore(const Migration* migration, const sync::U
     const auto& check = made.value();
     // A negative change is usually what the shadow had missed. It would take acknowledged increments back.
     if (check.kind() == Kind::counter && check.delta() <= 0 && chosen == Chosen::with_all) co_return false;
-    if (entry->includes_pending && chosen == Chosen::with_all && !INJECT("control.undo_pending_updates"))
-        co_return false;
+    if (entry->includes_pending && chosen == Chosen::with_all) co_return false;
     if (check.kind() == Kind::list) {
         auto reading = primary.select(check.select(), {}, {});
         AWAIT_VALUE(const auto before, std::move(reading));
@@ -151,7 +149,7 @@ Task<Result<bool>> RepairUndo::restore(const Migration* migration, const sync::U
 Task<Result<bool>> RepairUndo::was_emptied(sync::GuardedSession primary, const sync::UndoEntry* entry,
                                            std::int64_t not_before) {
     // A timestamp from the future does not tell when its value was written.
-    const bool is_postdated = entry->timestamp > entry->saved_at && !INJECT("control.undo_postdated");
+    const bool is_postdated = entry->timestamp > entry->saved_at;
     const auto written_at = std::max(not_before, is_postdated ? 0 : entry->timestamp.value_or(0));
     if (changes_.was_emptied_since(entry->keyspace, entry->table, written_at)) co_return true;
     const sync::SelectOnNode select = [primary](std::string text, std::vector<cql::Cell> values) {

@@ -7,7 +7,6 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "base/inject.h"
 #include "cluster/session.h"
 #include "control/tenants/key_pager.h"
 #include "cql/types/elements.h"
@@ -119,7 +118,7 @@ AdjustmentFacts SchemaAdjuster::facts(const ScopeUse* intent) const {
     };
     const bool is_restoring = std::ranges::any_of(book_.service.unconfirmed, may_be_adjusted) ||
                               std::ranges::any_of(book_.all(), is_unconfirmed);
-    if (is_restoring && !INJECT("control.defer_while_unconfirmed")) facts.defer_indexes = false;
+    if (is_restoring) facts.defer_indexes = false;
     facts.uses = [this, intent] {
         auto uses = scope_uses(book_.all());
         for (const auto* other : intents_) {

@@ -6,7 +6,6 @@
 
 #include <fmt/format.h>
 
-#include "base/inject.h"
 #include "cql/types/token.h"
 #include "sync/pending/effect.h"
 #include "sync/pending/key_only_inserts.h"
@@ -94,7 +93,7 @@ Task<Result<std::vector<sync::OwedResync>>> SetAside::keep_key_only_inserts(jour
                                sync::write_stream(routing::primary_of(migration->phase)) != entry.stream;
     const auto& with = coordinator_.surroundings();
     auto schema = with.any_schema();
-    if (!is_for_shadow || !schema || INJECT("control.discard_marker_ttl")) co_return std::vector<sync::OwedResync>();
+    if (!is_for_shadow || !schema) co_return std::vector<sync::OwedResync>();
     auto read = [&journal = journal_, id = entry.id, schema = std::move(schema), seen = with.evidence.observations] {
         // An unreadable entry has none, so that an operator can drop it.
         const auto payload = journal.read(id);

@@ -3,7 +3,6 @@
 #include <functional>
 #include <utility>
 
-#include "base/inject.h"
 #include "control/model/verify_plan.h"
 
 namespace penumbra::control {
@@ -83,8 +82,7 @@ Task<void> StateWatch::see_returned_nodes() {
 
 bool StateWatch::end_failovers() {
     // The views that a failover has found unbuilt stay closed only while it lasts.
-    if (!book_.service.unready.empty() || !surroundings_.target.is_up() || INJECT("control.keep_failover"))
-        return false;
+    if (!book_.service.unready.empty() || !surroundings_.target.is_up()) return false;
     bool has_ended = false;
     for (const auto& [id, migration] : book_.all()) {
         if (!migration.sync.failed_over_at || migration.sync.is_promoting || !has_standby_target(migration)) continue;

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/inject.h"
 #include "control/readiness/readiness.h"
 #include "cql/ddl/effect.h"
 #include "cql/language/parser.h"
@@ -27,9 +26,9 @@ Task<Status> TableCloser::load() {
     if (!surroundings_.others) co_return ok();
     // A leader announces the default scope while it has a change to apply. Without that the list may be stale, because
     // a leader of an older release does not keep it. An unconfirmed DROP is not announced, and is harmless if stale.
-    if (!surroundings_.others->awaits_journal(routing::kDefaultScope) || INJECT("control.forget_stored_ddl")) {
+    if (!surroundings_.others->awaits_journal(routing::kDefaultScope)) {
         std::erase_if(record.pending_ddl, [&record](const schema::OwedSchemaChange& change) {
-            if (change.is_unconfirmed_drop() && !INJECT("control.forget_begun_drop")) return false;
+            if (change.is_unconfirmed_drop()) return false;
             record.inherited_ddl.erase(change.at);
             return true;
         });
@@ -48,8 +47,7 @@ Task<Status> TableCloser::load() {
 
 std::vector<schema::Removal> TableCloser::removals_to_store() const {
     // Otherwise this leader has every pending write, and hands the times over with them.
-    if (!surroundings_.others || !surroundings_.others->awaits_any_journal() || INJECT("control.keep_removals_on_disk"))
-        return {};
+    if (!surroundings_.others || !surroundings_.others->awaits_any_journal()) return {};
     auto removals = surroundings_.pending_ddl->removals();
     std::erase_if(removals, [this](const auto& removal) { return removal.at < removals_since_; });
     return removals;
@@ -59,7 +57,7 @@ bool TableCloser::see_pending_changes() {
     auto& record = book_.service;
     if (book_.is_service_stored()) repeatable_.clear();
     for (const auto& change : record.pending_ddl) {
-        if (!cql::ddl::removes_data(cql::parse(change.statement)) || INJECT("control.open_before_stored")) continue;
+        if (!cql::ddl::removes_data(cql::parse(change.statement))) continue;
         if (auto closed = schema::closure_of(change)) repeatable_.insert(std::move(*closed));
     }
     auto all = repeatable_;

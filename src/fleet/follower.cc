@@ -1,5 +1,6 @@
 #include <algorithm>
 
+#include "base/inject.h"
 #include "fleet/member.h"
 
 namespace penumbra::fleet {
@@ -10,10 +11,9 @@ void Member::follow(SteadyTime now) {
         return;
     }
     const bool member = record().has(self_) || record().members.empty();
-    if (holds(Rule::members_take_over, member) &&
-        holds(Rule::silence_before_take_over, now >= renewed_at_ + kSilence)) {
-        return take_over(now, nullptr);
-    }
+    // The leader asks only members, so it would not know of another candidate. A renewed lease may still hold.
+    const bool is_silent = now >= renewed_at_ + kSilence || INJECT("fleet.silence_before_take_over");
+    if (member && is_silent) return take_over(now, nullptr);
     if (!member && record().leader != kNobody) send(record().leader, Hello{});
     read(now);
 }
@@ -21,7 +21,7 @@ void Member::follow(SteadyTime now) {
 void Member::claim(bool one_is_gone, SteadyTime now) {
     // Without one member's answers a leader has to renew by writes, and we would see those.
     if (pending_ || record().has(self_) || now < renewed_at_ + kSilence) return;
-    if (holds(Rule::members_take_over, record().needs_store || one_is_gone)) take_over(now, nullptr);
+    if (record().needs_store || one_is_gone) take_over(now, nullptr);
 }
 
 void Member::take_over(SteadyTime now, const Relieve* offer) {
@@ -30,8 +30,8 @@ void Member::take_over(SteadyTime now, const Relieve* offer) {
     const bool has_watched = silence_read_at_ > renewed_at_ && now >= silence_read_at_ + 2 * kBeat;
     if (!offer && !has_watched && record().leader != kNobody) return read(now);
     const bool saw_room = room_until_ && room_since_ <= heard_at_ && now < *room_until_ + kStoreGap;
-    const bool has_heard =
-        holds(Rule::announcement_is_heard, record().has(self_) && heard_ >= record().announced && saw_room);
+    // The store may have confirmed an announcement that this member missed.
+    const bool has_heard = record().has(self_) && heard_ >= record().announced && saw_room;
     // A successor that has not heard what the leader wrote must doubt every row, so the other members go first.
     const auto is_other = [this](const auto& id) { return id != self_ && id != record().leader; };
     if (!offer && !has_heard && record().leader != kNobody && std::ranges::any_of(record().members, is_other) &&
@@ -51,8 +51,8 @@ void Member::on(MemberId from, const Beat& beat, SteadyTime now) {
         return send(from, Hello{});
     }
     if (beat.round < heard_) return;  // it was overtaken
-    // The first look of a life is at the store.
-    if (!holds(Rule::terms_are_known, sure_at_.has_value())) return;
+    // A restarted process reads the store first. It has forgotten the later leaders, and would renew an old lease.
+    if (!sure_at_) return;
     // The answer promises that we do not take over. The store may still take a try of ours, so we will not use it: that
     // term has no leader then, and ends like one whose leader was lost.
     if (pending_) pending_->withdrawn = true;
@@ -72,7 +72,7 @@ void Member::on(MemberId from, const Beat& beat, SteadyTime now) {
 
 void Member::on(MemberId from, const Relieve& offer, SteadyTime now) {
     if (lead_ || offer.term != record().term || from != record().leader || !record().has(self_)) return;
-    if (!holds(Rule::hand_over_is_fresh, offer.round > heard_)) return;
+    if (offer.round <= heard_) return;  // A leader whose offer was not taken goes on.
     heard_ = offer.round;
     heard_written_.reset();
     take_over(now, &offer);

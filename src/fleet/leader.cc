@@ -1,6 +1,7 @@
 #include <algorithm>
 #include <ranges>
 
+#include "base/inject.h"
 #include "fleet/member.h"
 
 namespace penumbra::fleet {
@@ -34,7 +35,7 @@ void Member::beat(SteadyTime now) {
     auto others = record().members;
     if (pending_) others.insert(pending_->ask.record->members.begin(), pending_->ask.record->members.end());
     others.erase(self_);
-    const bool sure = holds(Rule::echo_has_lease, now < lead_->lease_end);
+    const bool sure = now < lead_->lease_end;  // A leader without a lease does not know the members.
     Scopes written;
     for (const auto& [scope, round] : lead_->written) written.insert(written.end(), scope);
     for (const auto id : others) {
@@ -59,12 +60,14 @@ void Member::renew_by_answers() {
                                    [&](MemberId id) { return id == self_ || lead_->peers[id].answered >= round; });
     };
     for (const auto& [round, at] : std::views::reverse(lead_->sent)) {
-        if (holds(Rule::every_member_answered, all_answered(record().members, round)) &&
-            holds(Rule::undecided_members_count, !pending_ || all_answered(pending_->ask.record->members, round))) {
+        // A member that did not answer may be taking over. So may one that the store has entered without our knowledge.
+        if ((all_answered(record().members, round) || INJECT("fleet.every_member_answered")) &&
+            (!pending_ || all_answered(pending_->ask.record->members, round))) {
             lead_->answered = std::max(lead_->answered, round);
             lead_->confirmed = std::max(lead_->confirmed, round);
             const bool needs_store = record().needs_store || (pending_ && pending_->ask.record->needs_store);
-            return renewed(holds(Rule::minority_reads_store, !needs_store) ? at : std::min(at, lead_->read_at));
+            // A minority must also read the store, because a proxy that is no member may be taking over.
+            return renewed(needs_store ? std::min(at, lead_->read_at) : at);
         }
     }
 }
@@ -134,23 +137,26 @@ bool Member::may_change(ScopeId id, Phase to, SteadyTime now) const {
             const auto peer = lead_->peers.find(member);
             return peer != lead_->peers.end() && peer->second.settled >= *scope.forwarded;
         });
-        return holds(Rule::every_member_settled, settled) &&
-               holds(Rule::removed_have_stopped, record().removed.empty());
+        // An unsettled member may still write to the source alone. So may a removed one that does not know it.
+        return (settled || INJECT("fleet.every_member_settled")) && record().removed.empty();
     }
     if (routing::primary_of(scope.phase) == routing::primary_of(to)) return true;
     return may_resync(id, now);
 }
 
 bool Member::is_calm(SteadyTime now) const {
-    return lead_ && holds(Rule::old_requests_arrived, now >= lead_->calm_at);
+    // Requests and copied pages of the lost leader may arrive until then.
+    return lead_ && now >= lead_->calm_at;
 }
 
 bool Member::may_resync(ScopeId scope, SteadyTime now) const {
-    return is_calm(now) && holds(Rule::journals_are_present, !record().awaits(scope));
+    // A resync writes no tombstone for a row that a missing journal would insert.
+    return is_calm(now) && (!record().awaits(scope) || INJECT("fleet.journals_are_present"));
 }
 
 bool Member::may_replay(MemberId from, ScopeId scope) const {
-    return holds(Rule::journal_is_awaited, record().awaits(scope, from));
+    // An old INSERT in any other journal could bring back a row that was deleted since.
+    return record().awaits(scope, from);
 }
 
 void Member::announce(const Scopes& scopes, SteadyTime now) {
@@ -170,8 +176,10 @@ void Member::retract(const Scopes& scopes) {
 
 bool Member::may_write(ScopeId scope) const {
     if (!lead_) return false;
+    if (INJECT("fleet.writes_are_announced")) return true;
+    // A successor doubts only the scopes that it has heard of.
     const auto found = lead_->written.find(scope);
-    return holds(Rule::writes_are_announced, found != lead_->written.end() && found->second <= lead_->confirmed);
+    return found != lead_->written.end() && found->second <= lead_->confirmed;
 }
 
 void Member::change(ScopeId scope, Phase to, SteadyTime now) {

@@ -3,6 +3,8 @@
 
 #include <algorithm>
 
+#include "base/inject.h"
+
 namespace penumbra::fleet {
 
 Member::Member(MemberId self, std::size_t fleet_size, std::uint64_t random, SteadyTime now)
@@ -87,11 +89,11 @@ void Member::learn(const Stored& stored, SteadyTime now) {
 void Member::decided(const Pending& write, SteadyTime now) {
     if (record().write != write.ask.record->write || record().leader != self_) return;
     if (write.takes_over) {
-        if (!holds(Rule::candidacy_stands, !write.withdrawn)) return;
+        if (write.withdrawn) return;  // Our answer to the leader promised not to take over.
         // The former leader may have a lease from reading the store: as a minority, or because the store was full.
         const bool saw_room = !is_full_ && room_until_ && now < *room_until_ + kStoreGap;
         auto begin = (saw_room && !write.is_claim ? room_since_ : now) + kSilence;
-        if (holds(Rule::former_lease_is_over, write.is_calm)) begin = {};
+        if (write.is_calm) begin = {};
         lead_ = Lead{record().term, now, write.is_calm ? now : std::max(now, begin) + kRequestLife, begin};
     }
     lead_->confirmed = std::max(lead_->confirmed, record().announced);
@@ -112,7 +114,8 @@ void Member::settled(const Settle& settle, SteadyTime now) {
 
 /// The epoch whose routes all our requests follow.
 Epoch Member::acknowledged(SteadyTime now) const {
-    return holds(Rule::former_life_is_over, now >= started_ + kRequestLife) ? settled_ : Epoch(0);
+    // Requests of the process before this one may still arrive.
+    return now >= started_ + kRequestLife ? settled_ : Epoch(0);
 }
 
 void Member::propose(Record next, SteadyTime now) {
@@ -127,16 +130,15 @@ void Member::send(MemberId to, decltype(Message::what) what) {
 }
 
 Standing Member::standing(SteadyTime now) const {
-    const auto limit = [](Rule rule, SteadyTime end) { return holds(rule, false) ? SteadyTime::max() : end; };
+    // A member that is cut off may have been removed, and its scopes may have moved.
     const auto sure_until = record().has(self_) && sure_at_ ? *sure_at_ + kCutOff : SteadyTime{};
-    const auto awake_until = limit(Rule::was_not_stopped, ticked_at_ + kStopped);
-    Standing standing{
-        {}, limit(Rule::membership_is_sure, sure_until), record().term.value(), heard_.value(), awake_until};
+    const auto awake_until = ticked_at_ + kStopped;
+    Standing standing{{}, sure_until, record().term.value(), heard_.value(), awake_until};
     if (!lead_) return standing;
-    standing.leads_until = limit(Rule::lease_holds, lead_->lease_end);
+    standing.leads_until = INJECT("fleet.lease_holds") ? SteadyTime::max() : lead_->lease_end;
+    // A leader that was stopped finds forwarded requests of older rounds, whose clients have gone on.
     const auto oldest = std::ranges::find_if(lead_->sent, [now](const Sent& sent) { return now - sent.at < kLease; });
     standing.round = oldest == lead_->sent.end() ? lead_->round.value() + 1 : oldest->round.value();
-    if (holds(Rule::forwarded_lately, false)) standing.round = 0;
     return standing;
 }
 

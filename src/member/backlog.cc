@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "base/inject.h"
 #include "fleet/wire.h"
 #include "sync/pending/payload.h"
 #include "sync/replay/resync_checkpoints.h"
@@ -162,10 +161,11 @@ Task<Status> Backlog::load_spilled() {
 
 BacklogItems Backlog::preceding_items() {
     BacklogItems items;
-    const bool has_removals = !are_removals_read_ && !INJECT("member.forget_removals");
-    for (const auto& [object, at] : has_removals ? stores_.schema_changes.removals() : std::vector<schema::Removal>()) {
-        items.push_back({Kind::late_write, {{}, 0, BacklogItem::kRemovalScope, at}});
-        sync::encode_owed_resync({object.keyspace, object.name}, items.back().payload);
+    if (!are_removals_read_) {
+        for (const auto& [object, at] : stores_.schema_changes.removals()) {
+            items.push_back({Kind::late_write, {{}, 0, BacklogItem::kRemovalScope, at}});
+            sync::encode_owed_resync({object.keyspace, object.name}, items.back().payload);
+        }
     }
     for (const auto side : routing::kSides) {
         for (const auto& change : stores_.schema_changes.list(side)) {
@@ -272,7 +272,7 @@ Task<Status> Backlog::append(const BacklogItem* item) {
     AWAIT_VALUE(const auto id, durable);
     if (item->kind == Kind::rejected) {
         journal.set_aside(id, item->reason);
-    } else if (item->entry.is_retried && !INJECT("member.forget_retry")) {
+    } else if (item->entry.is_retried) {
         journal.set_aside(id, std::string(kRetried));
         journal.retry_set_aside(id);
     } else {

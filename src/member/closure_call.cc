@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "base/inject.h"
 #include "member/calls.h"
 
 namespace penumbra::member {
@@ -26,7 +25,7 @@ Task<Status> call_member(Membership* membership, fleet::MemberId id, Deadline by
 }  // namespace
 
 Task<Status> await_closures(Membership* membership, StoreLink* store, std::vector<routing::ClosedTable> tables) {
-    if (tables.empty() || INJECT("member.forget_followers")) co_return ok();
+    if (tables.empty()) co_return ok();
     const auto by = Deadline::in(Shard::here().clock(), kClosureTimeout);
     AWAIT_OK(store->refresh());
     const auto& view = store->view();

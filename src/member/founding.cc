@@ -6,7 +6,6 @@
 
 #include <fmt/format.h>
 
-#include "base/inject.h"
 #include "member/state_replica.h"
 #include "storage/file_system.h"
 #include "storage/whole_file.h"
@@ -46,7 +45,7 @@ Status check_fleet_has_stopped(const control::StatePlace& place) {
     FleetStore store(*place.etcd);
     TRY(store.look_up());
     TRY(const auto stored, store.read());
-    if (stored.revision == fleet::Revision(0) || INJECT("member.move_state_from_running_fleet")) return ok();
+    if (stored.revision == fleet::Revision(0)) return ok();
     TRY(const auto directory, storage::StateDirectory::open(place.directory));
     TRY(const auto self, member_id(*directory));
     TRY(const auto copy, control::load_routing_copy(place.directory));

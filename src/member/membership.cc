@@ -7,6 +7,8 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "base/inject.h"
+
 namespace penumbra::member {
 
 using namespace std::chrono_literals;
@@ -331,7 +333,7 @@ void Membership::tell_shards() {
     const bool has_routes = !store_.view().is_behind;
     const bool may_lead = has_routes && !gave_up_ && routed_ == member_.record().term;
     // A shard reads its sockets before its messages, so it would serve the requests that the hang-up is meant to drop.
-    const bool is_awake = fleet::holds(fleet::Rule::was_not_stopped, hang_ups_ == 0);
+    const bool is_awake = hang_ups_ == 0;
     standing_->set(may_lead ? standing.leads_until : SteadyTime{}, has_routes ? standing.member_until : SteadyTime{},
                    {standing.term, standing.round}, is_awake ? standing.awake_until : SteadyTime{});
     // Requests wait for the lease in the same queue as for an announcement. The post wakes them after settle_all() has
@@ -482,7 +484,8 @@ Task<Status> Membership::decide(ScopeId scope) {
     const auto to = found->second.to;
     member_.quiet(scope, lease_clock());
     input_done();
-    if (fleet::holds(fleet::Rule::change_is_decided, member_.record().scope(scope).phase == to)) co_return ok();
+    if (member_.record().scope(scope).phase == to || INJECT("fleet.change_is_decided")) co_return ok();
+    // Neither phase is right while the store may have taken the change.
     auto end = co_await decided;
     co_return end;
 }

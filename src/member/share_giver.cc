@@ -4,7 +4,6 @@
 #include <array>
 #include <utility>
 
-#include "base/inject.h"
 #include "proxy/mirror/write_reports.h"
 #include "schema/default_ttl_changes.h"
 
@@ -113,7 +112,7 @@ std::int64_t ShareGiver::highest_floor() const {
 /// A follower does not know these tables. It would send a DELETE to the shadow before the primary has accepted it.
 void ShareGiver::find_guessed_tables() {
     const std::pair now(context_.observations->version(), proxy_.router());
-    if (std::exchange(guessed_as_of_, now) == now || INJECT("member.share_guessed_tables")) return;
+    if (std::exchange(guessed_as_of_, now) == now) return;
     guessed_tables_.clear();
     for (const auto& [one, at] : context_.observations->all()) {
         const auto phase = now.second->of_scope(one.scope).route.phase;

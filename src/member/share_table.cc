@@ -3,13 +3,14 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/inject.h"
 #include "fleet/rules.h"
 #include "sync/evidence/timestamp_floors.h"
 
 namespace penumbra::member {
 
 using fleet::MemberId;
-using fleet::Rule;
+
 using routing::ScopeId;
 
 namespace {
@@ -71,7 +72,8 @@ bool ShareTable::make_share(MemberId id, Follower& follower, bool has_writes, co
         if (!sync::AnnouncedTables::is_id(recalled)) withheld.insert(recalled);
     }
     for (const auto& [scope, epoch] : released_) {
-        if (!fleet::holds(Rule::share_has_routes, follower.routed >= epoch)) withheld.insert(scope);
+        // A follower that has not followed the change yet would read a former primary.
+        if (follower.routed < epoch) withheld.insert(scope);
     }
     share->withheld.insert(boost::container::ordered_unique_range, withheld.begin(), withheld.end());
     follower.is_unannounced = false;
@@ -95,8 +97,7 @@ bool ShareTable::make_share(MemberId id, Follower& follower, bool has_writes, co
 ShareCall ShareTable::next_call(MemberId follower, const Facts& facts, SteadyTime now) {
     auto& one = followers_.at(follower);
     ShareCall call{term_, next_call_++, one.called == one.reported ? one.reported : 0};
-    call.is_granted =
-        facts.may_grant && call.echo != 0 && fleet::holds(Rule::share_has_routes, one.routed >= oldest_routes_);
+    call.is_granted = facts.may_grant && call.echo != 0 && one.routed >= oldest_routes_;
     const bool has_writes = call.is_granted && facts.may_write;
     bool has_grown = false;
     if (one.version != version_ || one.had_writes != has_writes || one.is_unannounced || !one.has_echo) {
@@ -150,7 +151,8 @@ void ShareTable::on_failure(MemberId follower, SteadyTime now) {
 }
 
 void ShareTable::lose(Follower& follower, SteadyTime now) {
-    if (follower.is_writing() && !fleet::holds(Rule::lost_follower_is_doubted, false)) {
+    // A lost follower may have sent a write to only one cluster.
+    if (follower.is_writing()) {
         fleet::Scopes ids(follower.lingering.begin(), follower.lingering.end());
         ids.insert(follower.share->writable.begin(), follower.share->writable.end());
         losses_.push_back({std::move(ids), now + fleet::kRequestLife});
@@ -209,7 +211,8 @@ SteadyTime ShareTable::recalled_at(ScopeId id, std::optional<ScopeId> only_in) c
     SteadyTime at;
     const auto recall = recalls_.find(id);
     // A leader changes nothing before it has the lease.
-    if (!leads_since_ || recall == recalls_.end() || fleet::holds(Rule::share_is_recalled, false)) return at;
+    if (!leads_since_ || recall == recalls_.end() || INJECT("fleet.share_is_recalled")) return at;
+    // A follower that has not heard of the recall would read a former primary.
     for (const auto& [member, one] : followers_) {
         const bool is_idle =
             sync::AnnouncedTables::is_id(id) && (!one.writes(id) || (only_in && !one.writes(*only_in)));
@@ -248,7 +251,7 @@ bool ShareTable::is_over(Wait& wait) const {
         const auto later = std::ranges::upper_bound(one.open, mark->second, {}, &proxy::SharedWrite::began);
         has_ended &= std::none_of(one.open.begin(), later, is_awaited);
     }
-    return fleet::holds(Rule::shared_writes_ended, has_ended);
+    return has_ended;
 }
 
 fleet::Scopes ShareTable::announced() const {

@@ -88,7 +88,7 @@ Task<void> ProxyShard::stop() {
 
 void ProxyShard::publish(routing::RouterPtr router) {
     // A new primary may have refused a user as a shadow, until the operator created that role for the switch.
-    if (router->epoch() != services_.router()->epoch() && !INJECT("proxy.keep_refused_login")) {
+    if (router->epoch() != services_.router()->epoch()) {
         for (const auto side : routing::kSides) services_.pool(side).forget_refusals();
     }
     services_.set_router(std::move(router));

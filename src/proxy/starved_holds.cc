@@ -1,7 +1,5 @@
 #include "proxy/starved_holds.h"
 
-#include "base/inject.h"
-
 namespace penumbra::proxy {
 
 StarvedHolds::Key StarvedHolds::key_of(const sync::Place& place) {
@@ -13,7 +11,7 @@ SlowWrites StarvedHolds::treatment(const sync::Place& place, SteadyTime now) con
     const auto found = starved_.empty() ? starved_.end() : starved_.find(key_of(place));
     const bool is_starved =
         found != starved_.end() && now - found->second.since >= kPatience && now - found->second.last < kForgetAfter;
-    return is_starved && !INJECT("proxy.starve_hot_row") ? SlowWrites::time_out : SlowWrites::await;
+    return is_starved ? SlowWrites::time_out : SlowWrites::await;
 }
 
 void StarvedHolds::record(const sync::Place& place, SteadyTime now) {

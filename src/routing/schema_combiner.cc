@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/inject.h"
 #include "routing/own_tables.h"
 
 namespace penumbra::routing {
@@ -102,7 +101,7 @@ bool SchemaCombiner::follow_closures(const Input& input) {
     for (const auto& closed : input.closed) {
         const auto side = closed.rows == ClosedTable::Rows::on_source ? Side::source : Side::target;
         const bool is_lag = closed.rows == ClosedTable::rows_on(side) && closed.indexed_column.empty();
-        if (!is_lag || INJECT("routing.plan_by_lagging_schema")) continue;
+        if (!is_lag) continue;
         for (const auto* table : differing_->tables()) {
             if (closed.keyspace == table->keyspace && (closed.table.empty() || closed.table == table->name))
                 lagging.emplace(side, table);

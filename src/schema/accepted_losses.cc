@@ -6,7 +6,6 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "base/inject.h"
 #include "cql/ddl/index_match.h"
 #include "cql/ddl/losses.h"
 
@@ -61,7 +60,6 @@ std::vector<std::string> AcceptedLosses::problems(const std::vector<const cql::T
 std::vector<std::string> AcceptedLosses::own_expiries(const std::vector<const cql::Table*>& tables,
                                                       const cql::Schema& shadow) const {
     std::vector<std::string> found;
-    if (INJECT("schema.overlook_row_ttl")) return found;
     for (const auto* table : tables) {
         const auto* twin = shadow.table(table->keyspace, table->name);
         if (twin == nullptr || twin->row_ttl_column.empty() || contains(*table, kRowTtl)) continue;

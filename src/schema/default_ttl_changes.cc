@@ -4,7 +4,6 @@
 
 #include <boost/algorithm/string/predicate.hpp>
 
-#include "base/inject.h"
 #include "cql/language/parser.h"
 
 namespace penumbra::schema {
@@ -19,7 +18,7 @@ DefaultTtlChanges::State DefaultTtlChanges::of(routing::Side to, std::string_vie
     auto found = State::none;
     for (const auto& change : changes_) {
         // The cluster that gets the statement first may be the shadow.
-        const bool matters = change.to == to || (change.state == State::in_flight && !INJECT("schema.ttl_of_one_side"));
+        const bool matters = change.to == to || change.state == State::in_flight;
         if (matters && change.table.name == table && change.table.keyspace == keyspace)
             found = std::max(found, change.state);
     }

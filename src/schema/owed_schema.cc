@@ -165,7 +165,6 @@ Task<Status> OwedSchema::adopt(OwedSchemaChange change) {
 }
 
 Task<void> OwedSchema::inherit(std::vector<OwedSchemaChange> changes, std::set<std::int64_t> inherited) {
-    if (INJECT("schema.repeat_inherited")) inherited.clear();
     for (const auto side : routing::kSides) {
         const auto own = list(side);
         for (const auto& change : own) {
@@ -326,9 +325,9 @@ OwedSchema::Announcement::Announcement(OwedSchema& owed, const cql::Statement& s
 Task<void> OwedSchema::Announcement::prepare() const {
     if (!removal_) co_return;
     // Replays run on another shard, and end with their request timeout.
-    const auto may_begin = [this] { return !owed_.is_delayed(*removal_) || INJECT("schema.overtake_replay"); };
+    const auto may_begin = [this] { return !owed_.is_delayed(*removal_); };
     co_await owed_.removals_free_.wait_until(Deadline::never(), may_begin);
-    if (owed_.ledger_ == nullptr || INJECT("schema.forget_removal")) co_return;
+    if (owed_.ledger_ == nullptr) co_return;
     const auto stored = co_await owed_.ledger_->put_removal(*removal_);
     if (!stored) {
         owed_.log_.error("cannot store the time of a TRUNCATE or DROP; a restart could replay older writes over it",
@@ -402,7 +401,7 @@ Task<void> OwedSchema::note_reuse(SchemaObject object, std::int64_t at) {
 }
 
 bool OwedSchema::was_reused_since(const SchemaObject& object, std::int64_t wall_micros) const {
-    return is_noted(reused_name(object), wall_micros) && !INJECT("schema.drop_reused_table");
+    return is_noted(reused_name(object), wall_micros);
 }
 
 bool OwedSchema::is_noted(const EmptiedTables::Name& name, std::int64_t since) const {

@@ -79,7 +79,7 @@ Task<RoleOutcome> update_hash(cluster::Session* session, const RoleStatement* st
 Task<Result<std::string>> namesake_refusal(cluster::Session* session, const StoredRoleChange* stored,
                                            const RoleStatement* statement, Deadline by) {
     const auto& sender = stored->sender;
-    if (!stored->fingerprint.empty() && !INJECT("schema.trust_sender_name")) {
+    if (!stored->fingerprint.empty()) {
         AWAIT_VALUE(const auto roles, cluster::read_stored_roles(session, by));
         const auto role = roles.find(sender);
         const auto hash = role != roles.end() && role->second.can_login ? role->second.hash : std::string();
@@ -172,8 +172,7 @@ bool RoleReplay::is_held(const OwedSchemaChange& change, const Parts& parts) con
 Task<std::string> RoleReplay::read_newer_hash(const OwedSchemaChange* change, const RoleStatement* statement) const {
     auto& first = context_.cluster(routing::other(change->to));
     // Without a stored hash, the sender's own text is the better guess.
-    if (!statement->sets_password || !first.is_connected() || (statement->hash.empty() && change->sent) ||
-        INJECT("schema.replay_old_password"))
+    if (!statement->sets_password || !first.is_connected() || (statement->hash.empty() && change->sent))
         co_return std::string();
     const auto session = first.session();
     auto hash = co_await read_hash(session.get(), statement->role, deadline());
@@ -185,7 +184,7 @@ Task<std::string> RoleReplay::read_newer_hash(const OwedSchemaChange* change, co
 Task<RoleOutcome> RoleReplay::send(const OwedSchemaChange* change, const Parts* parts) const {
     using Kind = RoleOutcome::Kind;
     const auto& statement = parts->statement;
-    if (!change->sent && has_note(change->error, kSenderRefusedNote) && !INJECT("schema.overrule_refused_login"))
+    if (!change->sent && has_note(change->error, kSenderRefusedNote))
         co_return RoleOutcome{Kind::refused, "Penumbra's user does not run it for a sender that was refused"};
     const bool is_hash_missing = has_note(change->error, kHashMissingNote);
     const auto newer_hash = co_await read_newer_hash(change, &statement);
@@ -210,7 +209,7 @@ Task<RoleOutcome> RoleReplay::send(const OwedSchemaChange* change, const Parts* 
             // IF NOT EXISTS also succeeds for somebody else's role.
             const auto roles = co_await cluster::read_stored_roles(session.get(), deadline());
             if (!roles) co_return outcome_of(roles.error());
-            creates_for_sender = !roles.value().contains(statement.role) && !INJECT("schema.keep_creators_rights");
+            creates_for_sender = !roles.value().contains(statement.role);
         }
     }
     if (is_hash_missing) {

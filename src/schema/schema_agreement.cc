@@ -4,7 +4,6 @@
 #include <utility>
 #include <vector>
 
-#include "base/inject.h"
 #include "base/log.h"
 #include "cluster/clients.h"
 #include "runtime/async.h"
@@ -16,7 +15,6 @@ Task<bool> await_agreement(cluster::Session* session, cluster::TopologyPtr topol
     constexpr Nanos kPollInterval = Millis(50);  // A node sends no event when it agrees.
     constexpr Nanos kResponseTimeout = Seconds(1);
     if (!topology) co_return false;
-    if (INJECT("schema.skip_agreement")) co_return true;
     const auto& clock = Shard::here().clock();
     std::vector<Endpoint> nodes;
     for (const auto& node : topology->nodes) {

@@ -7,7 +7,6 @@
 #include <boost/algorithm/string/predicate.hpp>
 #include <fmt/format.h>
 
-#include "base/inject.h"
 #include "cql/ddl/effect.h"
 #include "cql/language/parser.h"
 #include "routing/own_tables.h"
@@ -52,7 +51,6 @@ bool has_renewed_column(const cql::Table& table, const std::string& identity) {
 /// some of its columns, or a later pending change may use its type.
 bool is_still_needed(const OwedSchemaChange& change, const OwedSchema& owed, const cql::Schema& primary,
                      const cql::Schema& there) {
-    if (INJECT("schema.skip_needed_change")) return false;
     const auto statement = cql::parse(change.statement);
     const auto object = object_of(statement, change.keyspace);
     if (statement.schema && statement.schema->object == cql::SchemaStatement::Object::type) {
@@ -187,7 +185,7 @@ Task<bool> SchemaKeeper::pay_all(Side to) {
     bool has_advanced = false;
     for (auto& change : owed.list(to)) {
         if (change.in_flight || stop_.requested()) continue;
-        if (takes && has_advanced && turn_end.passed(Shard::here().now()) && !INJECT("schema.keep_turn")) break;
+        if (takes && has_advanced && turn_end.passed(Shard::here().now())) break;
         if (change.is_role_change()) {
             // A later schema change does not wait for it, because that one closes its table.
             has_advanced |= change.state != State::refused;
@@ -251,7 +249,7 @@ Task<SchemaKeeper::Paid> SchemaKeeper::pay(OwedSchemaChange change) {
     const bool alters = statement->schema && statement->schema->verb == cql::SchemaStatement::Verb::alter;
     const bool drops_columns = alters && cql::ddl::removes_data(*statement);
     // The cluster would refuse the older writes afterwards, and a failover cannot resync them.
-    if (cql::ddl::removes_names(*statement) && options_.await_writes && !INJECT("schema.overtake_writes")) {
+    if (cql::ddl::removes_names(*statement) && options_.await_writes) {
         auto awaiting = options_.await_writes(to, subject_of(*statement, change.keyspace, nullptr), change.at);
         const bool are_applied = co_await std::move(awaiting);
         if (!are_applied) co_return Paid::awaits_writes;
@@ -345,8 +343,7 @@ Task<SchemaKeeper::Paid> SchemaKeeper::pay(OwedSchemaChange change) {
 }
 
 Task<std::optional<MadeThere>> SchemaKeeper::create_as_client(const OwedSchemaChange* change, std::string text) {
-    if (!change->sent || tries_[change->id] >= kMostTries / 2 || INJECT("schema.create_without_client"))
-        co_return std::nullopt;
+    if (!change->sent || tries_[change->id] >= kMostTries / 2) co_return std::nullopt;
     const auto client = context_.cluster(change->to).session(change->sent->login);
     std::optional<Endpoint> node;
     auto made = co_await make_there(client.get(), context_.ddl[static_cast<std::size_t>(change->to)], std::move(text),
@@ -356,7 +353,7 @@ Task<std::optional<MadeThere>> SchemaKeeper::create_as_client(const OwedSchemaCh
 }
 
 Task<void> SchemaKeeper::grant_to_creator(const OwedSchemaChange* change) {
-    if (change->sent || change->creator.empty() || INJECT("schema.keep_created_object")) co_return;
+    if (change->sent || change->creator.empty()) co_return;
     const auto object = object_of(cql::parse(change->statement), change->keyspace);
     const auto granted = co_await roles_.grant_created(change, object);
     if (granted) co_return;

@@ -21,7 +21,7 @@ std::optional<std::array<cql::Table, 2>> common_parts(const Schemas& schemas, co
     if (!source || !target) return std::nullopt;
     const auto has_twin = [](const cql::Table* table, cql::ColumnDef column) {
         return std::ranges::any_of(table->columns, [&column](const cql::ColumnDef& twin) {
-            if (is_key(column) && !INJECT("control.skip_renamed_key")) column.name = twin.name;
+            if (is_key(column)) column.name = twin.name;
             return column == twin;
         });
     };

@@ -221,9 +221,7 @@ Task<Result<std::optional<OthersRows>>> find_outside_migrations(const Surroundin
                                                                 std::function<bool(const cql::Table&)> is_wanted) {
     using Answer = std::optional<OthersRows>;
     // With target_only, the operator has given the applications the whole target.
-    if (!with->sessions[1] || options->default_phase == routing::Phase::target_only ||
-        INJECT("control.spare_only_migrated"))
-        co_return Answer();
+    if (!with->sessions[1] || options->default_phase == routing::Phase::target_only) co_return Answer();
     const auto source = with->source.schema();
     const auto target = with->target.schema();
     if (!source || !target) co_return fail(Errc::unavailable, "the schema of a cluster is not known yet");

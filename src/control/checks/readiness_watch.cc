@@ -8,7 +8,6 @@
 
 #include <fmt/format.h>
 
-#include "base/inject.h"
 #include "control/checks/cluster_advice.h"
 #include "control/readiness/readiness.h"
 #include "control/readiness/verdict.h"
@@ -118,7 +117,7 @@ Task<void> ReadinessWatch::follow_evidence() {
     // A pass replaces the assessments by those of the observations that it began with.
     const std::array notifiers{&observations.changed(), &takeovers_.replaced()};
     assessed_ = observations.all();
-    while (!stop_.requested() && !INJECT("control.assess_guesses_by_pass")) {
+    while (!stop_.requested()) {
         const auto version = Notifier::version_of(notifiers);
         const auto seen = observations.all();
         // Only a new fact may close a gate. The loss of the primary must not.

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/inject.h"
 #include "control/checks/scope_rows.h"
 #include "control/model/overlaps.h"
 
@@ -75,7 +74,7 @@ void RestoreCheck::confirm_keyspaces() {
     std::ranges::copy_if(keyspaces, std::back_inserter(suspects), [&](const std::string& keyspace) {
         // The first look has evidence for each keyspace by itself.
         return book_.service.first_look == Look::over && !absent_.contains(keyspace) &&
-               (!source || source->has_keyspace(keyspace)) && !INJECT("control.confirm_keyspace_alone");
+               (!source || source->has_keyspace(keyspace));
     });
     if (std::ranges::any_of(suspects, has_migration)) return;
     // The keyspaces of other applications on a shared target must not close those that are being migrated.

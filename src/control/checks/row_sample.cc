@@ -7,7 +7,6 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "base/inject.h"
 #include "base/log.h"
 #include "control/tenants/key_pager.h"
 #include "cql/types/elements.h"
@@ -343,8 +342,7 @@ Task<Result<bool>> find_later_write(cluster::Session* source, cluster::Session* 
         std::ranges::none_of(look.on_target.partitions, [](const auto& one) { return one.second.is_cut; });
     AWAIT_VALUE(look.horizon, look.source.read_first(&look.on_source));
     auto found = co_await shows_later_write(&look);
-    if (!found || found.value() || is_whole || table.is_counter || INJECT("control.look_at_first_rows_only"))
-        co_return found;
+    if (!found || found.value() || is_whole || table.is_counter) co_return found;
     // A tenant that has moved may have changed only a few rows. Those are the newest of the target.
     AWAIT_VALUE(look.newest, look.target.read_newest(&look.on_target));
     found = co_await shows_later_write(&look);

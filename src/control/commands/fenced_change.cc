@@ -44,7 +44,6 @@ Status check_slow_clocks(const Migration& migration, Move move, const sync::Evid
     Facts facts;
     facts.slow_clock_delay = evidence.floors->switch_delay(
         routing::primary_of(move.to), migration.shadow_since.value_or(0), Shard::here().clock().wall_micros());
-    if (INJECT("control.switch_past_new_stray")) return ok();
     return require(check(MoveGate::journal_drained, move, facts), migration, move, report);
 }
 
@@ -52,7 +51,7 @@ Status check_slow_clocks(const Migration& migration, Move move, const sync::Evid
 /// all: it finds no row where the primary may still lose a deletion.
 void note_unshadowed_writes(const Migration& migration, const TableRecords& records, const Surroundings& surroundings) {
     auto* const recent = surroundings.evidence.recent_writes;
-    if (recent == nullptr || INJECT("control.forget_unshadowed_writes")) return;
+    if (recent == nullptr) return;
     const auto tables = known_tables(records, {surroundings.source.schema(), surroundings.target.schema()});
     std::vector<sync::WrittenRow> rows;
     for (const auto& [keyspace, table] : tables) {
@@ -105,15 +104,13 @@ Task<void> FencedChange::outwait_earlier_shadowing(ScopeId scope) {
     const auto& last = book_.find(scope)->last_switch;
     const auto ended_at = std::max(cancelled_at_, last ? last->at : 0);
     const auto left = ended_at + kUnknownTimestampMargin - Shard::here().clock().wall_micros();
-    if (left > 0 && !INJECT("control.shadow_right_after_cancel"))
-        co_await sleep(Micros(std::min(left, kUnknownTimestampMargin)), &stop_);
+    if (left > 0) co_await sleep(Micros(std::min(left, kUnknownTimestampMargin)), &stop_);
 }
 
 /// Slow requests outlive the hold. A copy or a cleanup must not begin beside them, and what they leave in the journal
 /// is not wanted once shadowing has ended.
 Task<Status> FencedChange::await_earlier_requests(ScopeId scope, Move move) {
-    if ((!move.begins_shadowing() && !move.ends_shadowing()) || INJECT("control.forget_earlier_requests"))
-        co_return ok();
+    if (!move.begins_shadowing() && !move.ends_shadowing()) co_return ok();
     const auto by = Deadline::in(Shard::here().clock(), options_.settle_timeout);
     const auto settled = co_await surroundings_.data_plane.settle(scope, nullptr, by);
     if (move.ends_shadowing()) surroundings_.owed.forget(scope);
@@ -126,8 +123,7 @@ Task<Status> FencedChange::change_or_fail_over(ScopeId scope, Move move, bool fo
     const bool may_fail_over = force && move.changes_primary();
     if (!may_fail_over || surroundings_.cluster(routing::primary_of(move.from)).is_up()) {
         // --force passes the gate `indexes_built`, and an unfinished view would miss rows.
-        if (may_fail_over && !INJECT("control.force_unbuilt_views"))
-            co_await failover_.close_unbuilt(scope, routing::primary_of(move.to));
+        if (may_fail_over) co_await failover_.close_unbuilt(scope, routing::primary_of(move.to));
         const bool is_failing_over = replay_scopes_.is_failing_over(scope);
         auto done = co_await change_alone(scope, move, force, report);
         if (done || !may_fail_over || move.ends_shadowing() || (done.error().code != Errc::timeout && !is_failing_over))
@@ -182,13 +178,13 @@ Task<Status> FencedChange::carry_out(ScopeId scope, Move move, bool force, Switc
     }
     // A client may rename a tenant column only before shadowing begins, so the two must not overlap.
     std::optional<schema::SchemaTurns::Turn> schema_turn;
-    if (move.begins_shadowing() && !force && !INJECT("control.begin_during_ddl")) {
+    if (move.begins_shadowing() && !force) {
         schema_turn = co_await surroundings_.schema_turns->take(Deadline::in(clock, options_.settle_timeout));
         if (!schema_turn && surroundings_.others) surroundings_.others->withdraw(scope);
         if (!schema_turn)
             co_return fail(Errc::timeout, "a schema change did not finish in time; nothing changed, so try again");
         // The copy covers a table that has just been created. A later look would resync it as well.
-        if (surroundings_.note_new_tables && !INJECT("control.resync_table_of_copy")) {
+        if (surroundings_.note_new_tables) {
             auto noting = surroundings_.note_new_tables();
             co_await std::move(noting);
         }
@@ -198,8 +194,7 @@ Task<Status> FencedChange::carry_out(ScopeId scope, Move move, bool force, Switc
         const auto& migration = *book_.find(scope);
         held = check_slow_clocks(migration, move, surroundings_.evidence, *report);
         // A resync of the drain may have had to guess the TTL of an element.
-        if (held && !INJECT("control.switch_past_new_guess"))
-            held = require(facts_.ttls_on(migration, routing::primary_of(move.to)), migration, move, *report);
+        if (held) held = require(facts_.ttls_on(migration, routing::primary_of(move.to)), migration, move, *report);
         if (!held) co_await surroundings_.data_plane.release(scope);
     }
     if (!held && surroundings_.others) surroundings_.others->withdraw(scope);

@@ -4,7 +4,6 @@
 
 #include <fmt/format.h>
 
-#include "base/inject.h"
 #include "control/checks/schema_notes.h"
 #include "control/model/refusals.h"
 
@@ -191,7 +190,7 @@ Task<ChangeReport> PhaseChanger::try_change(ChangeOrder order, Lacks* lacks) {
         entry.gates = report.gates;
         const bool can_verify = lacks && facts.source.problem.empty() && !order.dry_run && !order.force;
         // A doubt may have come while the facts were gathered.
-        const auto* const latest = INJECT("control.await_only_earlier_doubts") ? &migration : book_.find(migration.id);
+        const auto* const latest = book_.find(migration.id);
         const bool needs_repair = latest && awaits_repair(move, *latest, facts, report.gates);
         if (can_verify && needs_repair) {
             *lacks = facts.running ? Lacks::end_of_job : Lacks::repair;

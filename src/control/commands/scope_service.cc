@@ -6,7 +6,6 @@
 
 #include <fmt/format.h>
 
-#include "base/inject.h"
 #include "control/checks/scope_rows.h"
 #include "control/model/listing.h"
 #include "control/model/overlaps.h"
@@ -161,7 +160,7 @@ Task<Result<Migration>> ScopeService::create(NewMigration order) {
     const bool affects_others = book_.put(migration);
     co_await routes_.publish(affects_others ? std::nullopt : std::optional(migration.id));
     // The first migration brings the table records. A backup without them cannot tell whose a table of the target is.
-    if (book_.needs_flush() && !INJECT("control.create_before_table_records")) {
+    if (book_.needs_flush()) {
         const auto stored = co_await book_.flush();
         if (!stored) log_.warn("cannot store the table records yet", {kv("error", stored.error().what)});
     }
@@ -281,7 +280,7 @@ Result<std::vector<routing::ScopeId>> ScopeService::takers_of(const cql::Table& 
         auto migration = stored;
         leave_out_foreign(migration, {});
         if (!routing::is_shadowed(migration.phase) || !migration.scope.moves(table, options_.tenant_column)) continue;
-        if (migration.phase != Phase::target_primary && !INJECT("control.take_table_of_shadow"))
+        if (migration.phase != Phase::target_primary)
             return refuse(fmt::format("the source is the primary of '{}', so a repair would delete rows", stored.name));
         // A job keeps its scope, so it would prove the table without reading it.
         if (jobs_.running(id)) return refuse(fmt::format("'{}' has a job. Wait for it, or stop it", stored.name));

@@ -28,15 +28,6 @@ constexpr Nanos kFirstBudget = Millis(75);
 /// The resync of a list takes about this many, with the drain before it.
 constexpr int kBudgetRoundTrips = 12;
 
-/// The pending writes that a change of phase waits for: all of them. The replay turns a later resync round, and the
-/// former primary then loses a conditional write that only it has.
-std::uint64_t awaited_entries(const journal::Owed& pending) {
-    if (!INJECT("control.switch_ignores_conditional_writes")) return pending.entries;
-    const auto resyncs = pending.tagged(sync::tag::kResync);
-    const auto unconditional = pending.tagged(sync::tag::kRange) + pending.tagged(sync::tag::kDelta);
-    return pending.entries - (resyncs - std::min(resyncs, unconditional));
-}
-
 sync::WatchedRowsPtr partitions_of(const std::set<sync::Rows>& late) {
     auto partitions = std::make_shared<sync::WatchedRows>();
     for (const auto& rows : late) partitions->add(rows.keyspace, rows.table, cql::murmur3_token(rows.partition_key));
@@ -64,7 +55,7 @@ std::uint64_t SwitchDrain::rejected() const {
 
 bool SwitchDrain::has_pending_from(WallMicros time) const {
     const auto pending = surroundings_.owed.of(*move_.creditor(), scope_);
-    return awaited_entries(pending) > 0 && pending.oldest_waiting_at != 0 && pending.oldest_waiting_at <= time;
+    return pending.entries > 0 && pending.oldest_waiting_at != 0 && pending.oldest_waiting_at <= time;
 }
 
 bool SwitchDrain::has_pending_for(Nanos age) const {
@@ -81,7 +72,7 @@ Task<void> SwitchDrain::await_pending() {
         const bool in_time = co_await changed.wait_until(patience_.or_sooner(by), has_caught_up, &stop_);
         if (in_time) co_return;
         // A repair requires a moment without a write to its row, and a hot row may always have a slow one.
-        if (!INJECT("control.switch_awaits_quiet_row")) mode_.slow_writes = proxy::SlowWrites::time_out;
+        mode_.slow_writes = proxy::SlowWrites::time_out;
         patience_.at = std::max(patience_.at, clock.now() + options_.drain_patience);
         co_await surroundings_.data_plane.set_catch_up(scope_, mode_);
     }
@@ -91,7 +82,7 @@ Task<void> SwitchDrain::await_pending() {
 /// A client may have read a part of a logged batch that timed out. No resync may run before the replay has completed
 /// it.
 Task<bool> SwitchDrain::await_batches(Deadline by) {
-    if (force_ || INJECT("control.switch_ignores_batches")) co_return true;
+    if (force_) co_return true;
     const auto are_complete = [&] { return !follow_ups_.batch_delay(*move_.creditor(), scope_); };
     const bool in_time = co_await surroundings_.owed.changed().wait_until(by, are_complete, &stop_);
     co_return in_time;
@@ -104,7 +95,6 @@ Task<void> SwitchDrain::await_list_batches() {
     const auto delay = [this] { return follow_ups_.batch_delay(*move_.creditor(), scope_).value_or(Nanos(0)); };
     while (!force_ && !stop_.requested() && !mode_.refuses_list_batches && delay() > Nanos(0)) {
         if (std::exchange(has_awaited_list_batch_, true)) {
-            if (INJECT("control.switch_awaits_quiet_batches")) break;
             mode_.refuses_list_batches = true;
             co_await surroundings_.data_plane.set_catch_up(scope_, mode_);
             const auto by = Deadline::in(clock, options_.drain_patience);
@@ -122,7 +112,7 @@ Task<void> SwitchDrain::defer_counters() {
     const auto pending = surroundings_.owed.of(*move_.creditor(), scope_);
     const bool is_needed =
         pending.tagged(sync::tag::kAtRisk) > pending.tagged(sync::tag::kReordered) && has_pending_for(kLongPending);
-    if (!is_needed || force_ || mode_.defers_counters_for || INJECT("control.switch_awaits_quiet_counters")) co_return;
+    if (!is_needed || force_ || mode_.defers_counters_for) co_return;
     mode_.defers_counters_for = move_.creditor();
     // The last such update may have to wait for the resync of an earlier one of its row.
     patience_.at += options_.drain_patience;
@@ -132,7 +122,7 @@ Task<void> SwitchDrain::defer_counters() {
 /// The resyncs of deferred updates can time out too, and `on-shadow-failure: strict` defers none.
 Task<void> SwitchDrain::refuse_counters() {
     const bool is_needed = attempt_ > kPatientAttempts && mode_.defers_counters_for && has_pending_for(kLongPending);
-    if (!is_needed || mode_.refuses_counters || INJECT("control.switch_awaits_quiet_repairs")) co_return;
+    if (!is_needed || mode_.refuses_counters) co_return;
     mode_.refuses_counters = true;
     patience_ = Deadline::in(Shard::here().clock(), 2 * options_.drain_patience);
     co_await surroundings_.data_plane.set_catch_up(scope_, mode_);
@@ -148,9 +138,8 @@ Task<Result<std::size_t>> SwitchDrain::resync_late_rows() {
     if (before || watched_) co_await surroundings_.data_plane.watch(scope_, watched_);
     auto wanted = late;
     std::erase_if(wanted, [&](const sync::Rows& rows) {
-        return resynced.contains(rows) && !INJECT("control.resync_all_late_rows_in_hold") &&
-               (!before->is_touched(rows.keyspace, rows.table, cql::murmur3_token(rows.partition_key)) ||
-                INJECT("control.overlook_reads_of_late_rows"));
+        return resynced.contains(rows) &&
+               !before->is_touched(rows.keyspace, rows.table, cql::murmur3_token(rows.partition_key));
     });
     const auto count = wanted.size();
     AWAIT_OK(follow_ups_.resync_now(*move_.creditor(), scope_, std::move(wanted)));
@@ -166,7 +155,7 @@ Task<void> SwitchDrain::end() {
 Task<void> SwitchDrain::catch_up() {
     if (!move_.must_drain()) {
         // Between shadow_async and shadow_sync both clusters keep their roles, so no write in flight matters.
-        mode_.passes_writes = !move_.begins_shadowing() && !INJECT("control.hold_awaits_unrelated_writes");
+        mode_.passes_writes = !move_.begins_shadowing();
         if (mode_.passes_writes) co_await surroundings_.data_plane.set_catch_up(scope_, mode_);
         co_return;
     }
@@ -196,7 +185,7 @@ Task<void> SwitchDrain::catch_up() {
         if (appended.value() <= kFewLateRows) break;
     }
     // A write that has outlasted the patience may only lack a quiet moment of its row, so it gets one short hold.
-    is_stuck_ = !force_ && has_pending_for(options_.drain_patience) && !INJECT("control.switch_insists_on_stuck_write");
+    is_stuck_ = !force_ && has_pending_for(options_.drain_patience);
     if (is_stuck_) attempt_ = kPatientAttempts + 1;
 }
 
@@ -209,7 +198,7 @@ Nanos SwitchDrain::budget() const {
 
 bool SwitchDrain::next_attempt() {
     // A rejected write closes a gate, and the later attempts would give clients errors for nothing.
-    if (rejected() > rejected_before_ && !INJECT("control.switch_insists_after_rejection")) return false;
+    if (rejected() > rejected_before_) return false;
     return std::exchange(has_timed_out_, false) && !is_stuck_ && !stop_.requested() && attempt_++ < kLastAttempt;
 }
 
@@ -229,8 +218,7 @@ Task<Status> SwitchDrain::finish(Deadline by) {
     has_timed_out_ = !done && done.error().code == Errc::timeout;
     if (!done || !move_.changes_primary()) co_return done;
     // The gates were asked before the catch-up, and the replay may have added follow-ups.
-    const bool awaits_batch =
-        follow_ups_.batch_delay(*move_.creditor(), scope_) && !INJECT("control.switch_ignores_batches");
+    const bool awaits_batch = follow_ups_.batch_delay(*move_.creditor(), scope_).has_value();
     if (!force_ && (surroundings_.owed.delays_switch_for(scope_) || awaits_batch))
         co_return fail(Errc::conflict,
                        "journal_drained: an unacknowledged write may still be applied; nothing changed, so try again");
@@ -242,11 +230,9 @@ Task<Status> SwitchDrain::hand_over(Deadline by) {
     auto& data_plane = surroundings_.data_plane;
     const auto next = *move_.creditor();
     const auto slow = attempt_ > kPatientAttempts ? proxy::SlowWrites::time_out : proxy::SlowWrites::await;
-    if (!INJECT("control.switch_ignores_slow_writes")) {
-        const auto handed_over = co_await data_plane.hand_over(scope_, next, slow, by);
-        if (!handed_over)
-            co_return fail(handed_over.error().in("requests in flight did not finish in time; nothing changed"));
-    }
+    const auto handed_over = co_await data_plane.hand_over(scope_, next, slow, by);
+    if (!handed_over)
+        co_return fail(handed_over.error().in("requests in flight did not finish in time; nothing changed"));
     const bool has_batches = co_await await_batches(by);
     if (!has_batches)
         co_return fail(Errc::timeout,
@@ -262,7 +248,7 @@ Task<Status> SwitchDrain::hand_over(Deadline by) {
 /// A read that is still in flight could see a late write after the resync of its rows.
 Task<void> SwitchDrain::restart_late_reads() {
     const auto late = follow_ups_.late_rows(*move_.creditor(), scope_);
-    if (late.empty() || INJECT("control.read_late_write_after_switch")) co_return;
+    if (late.empty()) co_return;
     auto partitions = partitions_of(late);
     co_await surroundings_.data_plane.restart_reads(scope_, std::move(partitions));
 }
@@ -270,7 +256,9 @@ Task<void> SwitchDrain::restart_late_reads() {
 Task<Status> SwitchDrain::await_replay(Deadline by) {
     const auto& owed = surroundings_.owed;
     auto& data_plane = surroundings_.data_plane;
-    const auto is_drained = [&] { return awaited_entries(owed.of(*move_.creditor(), scope_)) == 0; };
+    // A change of phase waits for resyncs too. The replay turns a later resync round, and the former primary then
+    // loses a conditional write that only it has.
+    const auto is_drained = [&] { return owed.of(*move_.creditor(), scope_).entries == 0; };
     for (bool in_time = true; in_time;) {
         // Pending lists and counters have to be made equal while no client writes, and that is now.
         data_plane.share_hold(scope_);

@@ -4,7 +4,6 @@
 
 #include <fmt/format.h>
 
-#include "base/inject.h"
 #include "control/model/lifetimes.h"
 #include "control/model/workflow.h"
 #include "sync/pending/at_risk_log.h"
@@ -58,7 +57,7 @@ HealthFacts HealthMonitor::facts_of(const Migration& migration) const {
         facts.missing_table = std::move(missing.table);
         facts.awaits_table = missing.is_pending;
         if (migration.sync.is_partial && migration.copy.state == CopyState::failed && !facts.awaits_table)
-            facts.schema_refuses_copy = tables_.refuses_copy(migration) && !INJECT("control.advise_refused_copy");
+            facts.schema_refuses_copy = tables_.refuses_copy(migration);
         facts.awaits_roles = with_.pending_ddl->has_role_change(routing::other(routing::primary_of(migration.phase)));
         facts.dispute = tables_.dispute_of(migration);
         // A restart forgets the count.
@@ -66,8 +65,7 @@ HealthFacts HealthMonitor::facts_of(const Migration& migration) const {
             facts.lost_ttls = std::max<std::uint64_t>(with_.owed.key_only_ends().lost(migration.id), 1);
         facts.overdue_expiry = overdue_expiry(migration, with_.evidence, facts.now);
         if (with_.readiness) facts.takeover = takeover_of(migration, takeovers_.last(migration.id));
-        if (facts.takeover && !with_.cluster(routing::primary_of(migration.phase)).schema() &&
-            !INJECT("control.restart_forgets_missing_column"))
+        if (facts.takeover && !with_.cluster(routing::primary_of(migration.phase)).schema())
             facts.last_schema_difference = facts.takeover->detail_of(to_string(MoveGate::schemas_agree));
     }
     facts.is_failing_over = replay_.is_failing_over(migration.id);

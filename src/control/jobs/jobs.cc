@@ -5,7 +5,6 @@
 
 #include <fmt/format.h>
 
-#include "base/inject.h"
 #include "base/utf8.h"
 #include "control/jobs/checkpoint_rows.h"
 #include "control/model/refusals.h"
@@ -78,7 +77,7 @@ bool may_resume_verify(const Migration& migration, VerifyExtent extent, WallMicr
 /// beyond twice the window.
 bool awaits_crashed_write(const Migration& migration, const OwedWrites& owed) {
     const Micros age(Shard::here().clock().wall_micros() - migration.sync.writer_died_at);
-    return std::chrono::abs(age) < owed.follow_ups().window() && !INJECT("control.forget_crashed_write");
+    return std::chrono::abs(age) < owed.follow_ups().window();
 }
 
 /// Earlier releases stored only the job's total, `otherwise`.
@@ -122,22 +121,21 @@ std::optional<Event> event_of(const JobRecord& record, const sync::Checkpoint* c
     std::map<sync::Extent::TableName, std::uint64_t> table_rows;
     for (const auto& [name, table] : checkpoint ? checkpoint->tables() : sync::Checkpoint::Tables())
         table_rows[name] = table.rows;
-    return event::VerifyEnded{
-        .state = state,
-        .rows = report.rows,
-        .differences = left,
-        .error = std::move(error),
-        .repaired = record.repair,
-        .newer_on_shadow = report.newer_on_shadow,
-        .skips_shadow_table = report.skips_shadow_table,
-        .refusal = refusal_of(report),
-        .unequal = report.unequal,
-        .table_rows = std::move(table_rows),
-        .divergence = report.divergence,
-        .explained = INJECT("control.blame_pending_witness") ? rejected : rejected | report.undecided,
-        .schema_only = report.schema_only,
-        .unnamed = report.unnamed,
-        .precedes_statements = precedes_statements};
+    return event::VerifyEnded{.state = state,
+                              .rows = report.rows,
+                              .differences = left,
+                              .error = std::move(error),
+                              .repaired = record.repair,
+                              .newer_on_shadow = report.newer_on_shadow,
+                              .skips_shadow_table = report.skips_shadow_table,
+                              .refusal = refusal_of(report),
+                              .unequal = report.unequal,
+                              .table_rows = std::move(table_rows),
+                              .divergence = report.divergence,
+                              .explained = rejected | report.undecided,
+                              .schema_only = report.schema_only,
+                              .unnamed = report.unnamed,
+                              .precedes_statements = precedes_statements};
 }
 
 }  // namespace
@@ -448,8 +446,7 @@ Task<Status> Jobs::prepare(RunningPtr job, MoverOrder* order) {
         if (!migration || !migration->sync.is_in_doubt()) return false;
         // So can a logged batch of both primaries, if the DELETE came before the shadowing. No migration owns it.
         if (pending.has_unsent(routing::Side::target, routing::kDefaultScope, std::nullopt,
-                               migration->shadow_since.value_or(0)) &&
-            !INJECT("control.verify_before_older_batch"))
+                               migration->shadow_since.value_or(0)))
             return true;
         const auto shadow = routing::other(routing::primary_of(migration->phase));
         // The resyncs of a suspect primary wait for this verify.
@@ -491,7 +488,7 @@ Task<Status> Jobs::prepare(RunningPtr job, MoverOrder* order) {
 
 Status Jobs::check_no_dispute(const JobRecord& job) const {
     const auto* migration = book_.find(job.scope);
-    if (!migration || job.kind == JobKind::cleanup || INJECT("control.skip_disputed_table")) return ok();
+    if (!migration || job.kind == JobKind::cleanup) return ok();
     if (auto why = tables_.dispute_of(*migration); !why.empty()) return fail(Errc::conflict, std::move(why));
     return ok();
 }
@@ -513,7 +510,7 @@ Task<void> Jobs::run(Jobs* self, RunningPtr job, MoverOrder order) {
     // A copy carries the cells of a write that the primary applied late, but not its tombstones. A verify leaves out
     // the rows that such a write may explain.
     const bool leaves_rows = report && (job->record.kind == JobKind::copy || report.value().moving > 0);
-    if (leaves_rows && !INJECT("control.copy_half_a_write")) {
+    if (leaves_rows) {
         auto& follow_ups = self->owed_.follow_ups();
         auto late = follow_ups.late_rows(shadow, job->record.scope);
         const auto pending = co_await follow_ups.resync_now(shadow, job->record.scope, std::move(late));

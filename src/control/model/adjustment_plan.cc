@@ -7,7 +7,6 @@
 
 #include <fmt/format.h>
 
-#include "base/inject.h"
 #include "cql/ddl/describe.h"
 #include "routing/own_tables.h"
 
@@ -50,8 +49,7 @@ struct PresentPart {
 
 /// Whether the table still has what the suspension of an option has left.
 bool shows_suspension(const cql::Table& table, const Adjustment& record) {
-    if (INJECT("control.overrule_alter")) return true;
-    if (record.kind == Kind::tombstone_gc) return table.tombstone_gc == "timeout" && !INJECT("control.keep_timeout");
+    if (record.kind == Kind::tombstone_gc) return table.tombstone_gc == "timeout";
     const auto option = table.options.find("cdc");
     return option != table.options.end() && option->second.find(record.target) != std::string::npos;
 }

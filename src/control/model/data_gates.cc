@@ -5,7 +5,6 @@
 
 #include <fmt/format.h>
 
-#include "base/inject.h"
 #include "control/model/shadow_state.h"
 
 namespace penumbra::control {
@@ -20,7 +19,7 @@ bool is_compared_since_switch(const Migration& migration) {
 /// How long a replica may be away without bringing deleted rows back, up to kShortGcGrace. The mode `repair` waits for
 /// every replica.
 Seconds safe_outage(const cql::Table& table) {
-    if (table.tombstone_gc == "repair" && !INJECT("control.trust_ignored_grace")) return kShortGcGrace;
+    if (table.tombstone_gc == "repair") return kShortGcGrace;
     return std::min(table.tombstone_life(), kShortGcGrace);
 }
 

@@ -5,7 +5,6 @@
 #include <fmt/format.h>
 
 #include "base/enum_names.h"
-#include "base/inject.h"
 #include "base/plural.h"
 #include "control/model/shadow_state.h"
 #include "sync/pending/effect.h"
@@ -152,7 +151,7 @@ void Assessment::assess_shadow() {
         health_.unknown_reason = facts_.dispute;
     } else if (!sync_.doubts.leave_shadow_whole()) {
         health_.unknown_reason = sync_.doubts.begin()->why;
-    } else if (facts_.job && facts_.job->has_differences && !INJECT("control.trust_running_verify")) {
+    } else if (facts_.job && facts_.job->has_differences) {
         health_.unknown_reason = "the running verify has found differences";
     } else if (!facts_.missing_table.empty()) {
         health_.unknown_reason = fmt::format("the {} lacks {}", routing::to_string(shadow_), facts_.missing_table);

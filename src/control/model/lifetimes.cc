@@ -7,8 +7,6 @@
 
 #include <fmt/format.h>
 
-#include "base/inject.h"
-
 namespace penumbra::control {
 
 namespace {
@@ -141,8 +139,7 @@ GateResult ttls_gate(const Tables& tables, const Guesses& guesses, Nanos usage_w
         if (has_unknown_ttls(*table, guesses) || (awaits_copy && spreads_guess(*table, guesses)))
             elements.push_back(name_of(*table));
         if (has_preloaded_markers(*table, guesses)) preloaded.push_back(name_of(*table));
-        if (has_late_writer(*table, guesses, usage_window) && !INJECT("control.ignore_late_writes"))
-            late.push_back(name_of(*table));
+        if (has_late_writer(*table, guesses, usage_window)) late.push_back(name_of(*table));
     }
     const auto other = routing::to_string(routing::other(guesses.side));
     const auto& name = guesses.migration.name;
@@ -187,7 +184,7 @@ GateResult lifetimes_gate(const Tables& tables, const Guesses& guesses, const En
                               copied_side(migration, guesses.evidence) == guesses.side;
     std::vector<std::string> endless, expiring, unknown;
     for (const auto* table : tables) {
-        const auto markers = INJECT("control.trust_markers") ? Markers::known : markers_of(*table, guesses);
+        const auto markers = markers_of(*table, guesses);
         const auto last = has_switched ? ended.find(table->cql_name()) : ended.end();
         const auto until = last == ended.end() || last->second < switched_at ? 0 : 2 * last->second - switched_at;
         if (markers == Markers::never_end) {

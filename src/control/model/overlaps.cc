@@ -41,7 +41,7 @@ std::vector<routing::Scope> left_out_by(const routing::Scope& own, std::optional
 
 std::set<routing::ScopeId> followed_by(const routing::Scope& scope, const Migrations& migrations) {
     std::set<routing::ScopeId> complete;
-    if (!takes_whole_tables(scope) || INJECT("control.take_from_complete")) return complete;
+    if (!takes_whole_tables(scope)) return complete;
     for (const auto& [id, other] : migrations) {
         if (other.phase == routing::Phase::target_only && !other.scope.all_tenants() && scope.overlaps(other.scope))
             complete.insert(id);

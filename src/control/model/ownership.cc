@@ -55,7 +55,7 @@ std::optional<KeyChange> key_change_of(const TableName& name, const TableRecord&
         KeyChange change{table, side};
         for (const auto* migration : migrations) {
             if (migration->phase == routing::Phase::source_only || !migration->scope.names(*table)) continue;
-            if (!migration->sync.is_unconfirmed || INJECT("control.trust_restored_key")) return KeyChange{table, side};
+            if (!migration->sync.is_unconfirmed) return KeyChange{table, side};
             change.restored = migration;
         }
         return change;

@@ -42,8 +42,7 @@ bool has_whole_table(const Extent& rows) {
 /// Whether a cluster may lack writes from before its witnesses. A witness whose difference is `explained` shows
 /// nothing, so another one must be equal.
 bool may_have_older_files(const Extent& witnesses, const Extent& unequal, const Extent& explained) {
-    return !((witnesses & unequal) - explained).empty() || (witnesses - unequal).empty() ||
-           INJECT("control.blame_rejected_witness");
+    return !((witnesses & unequal) - explained).empty() || (witnesses - unequal).empty();
 }
 
 /// Applies one event to one migration.
@@ -57,7 +56,7 @@ class Transition {
         sync_.failed_over_at.reset();
         sync_.is_promoting = false;
         if (!was_shadowed && is_shadowed()) {
-            const bool is_uneven = sync_.has_uneven_replicas && !INJECT("control.forget_uneven_replicas");
+            const bool is_uneven = sync_.has_uneven_replicas;
             begin_shadowing(change.cleaned_at);
             if (is_uneven) {
                 doubt({.why = "single replicas of the target may have rows of an earlier attempt",
@@ -154,10 +153,10 @@ class Transition {
         } else {
             narrow_doubts(job.unequal.empty() ? read : job.unequal, job);
         }
-        if (!job.unnamed.empty() && !INJECT("control.explain_loss_by_backlog"))
+        if (!job.unnamed.empty())
             doubt_both("the clusters differed after a restart of the primary, behind a long backlog", job.unnamed);
         if (job.precedes_statements && !sync_.is_primary_suspect()) keep_losses_of_shadow(doubts_before);
-        if (sync_.doubts.empty()) return prove(job.skips_shadow_table && !INJECT("control.trust_skipped_table"));
+        if (sync_.doubts.empty()) return prove(job.skips_shadow_table);
         for (const auto& one : sync_.doubts) {
             if (!one.precedes_verify) outdate_verify(one.why);
         }
@@ -258,7 +257,7 @@ class Transition {
         const auto from = std::exchange(migration_.phase, to);
         migration_.last_switch = LastSwitch{from, to, Nanos(0), 0, now_};
         if (routing::primary_of(from) == routing::primary_of(to)) return;
-        if (!INJECT("control.forget_switch")) sync_.switched_at = now_;
+        sync_.switched_at = now_;
         sync_.was_failover = false;
         sync_.divergence = {};
         // No verify goes on in the other direction.
@@ -344,7 +343,7 @@ class Transition {
     /// A proof survives a write that only the primary has. A copy would bring the shadow a part of that write: it has
     /// no tombstones, and may not know the timestamps of elements.
     void doubt_copy_after_crash() {
-        if (copy_.state != CopyState::running || INJECT("control.copy_after_crash")) return;
+        if (copy_.state != CopyState::running) return;
         doubt(Cause::shadow_lost, "a copy ran while an unacknowledged write could be on only one cluster",
               sync_.doubts.rows({Cause::in_flight}));
     }
@@ -369,7 +368,7 @@ class Transition {
         const auto never_equal = sync_.doubts.rows({Cause::unexplained}) & suspect & unequal;
         Doubt lone_writes{Cause::in_flight, {}, {}};
         sync_.doubts.update([&](Doubt& one) {
-            if (!one.precedes_verify && !INJECT("control.prove_later_doubt")) return;
+            if (!one.precedes_verify) return;
             // A difference of the schemas says nothing about a cluster's files.
             const auto differing = one.is_sample ? unequal - job.schema_only : unequal;
             const bool lacks_older_writes = one.is_sample && may_have_older_files(one.rows, differing, job.explained);
@@ -384,7 +383,7 @@ class Transition {
             }
             // No verify repairs a witness, so another one has to follow.
             if (std::exchange(one.is_sample, false)) one.precedes_verify = false;
-            if (lacks_older_writes && !INJECT("control.ignore_lost_witness")) {
+            if (lacks_older_writes) {
                 one.why += ", and it lacks older writes too";
                 one.rows = Extent::all();
                 one.is_of_old_rows = true;

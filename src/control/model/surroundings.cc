@@ -32,8 +32,7 @@ sync::Drift OwedWrites::drift_of(routing::Side side, routing::ScopeId scope, con
                                  sync::ColumnSet columns, std::int64_t written_at) const {
     // A TRUNCATE that the shadow has missed is pending as a resync of its table, and leaves higher counters there. It
     // explains no value that was written after it.
-    if (INJECT("control.explain_loss_by_older_truncate")) written_at = 0;
-    const bool may_be_truncate = was_cleared_(row, written_at) && !INJECT("control.take_truncate_for_loss");
+    const bool may_be_truncate = was_cleared_(row, written_at);
     const auto of_table = may_be_truncate ? sync::Drift::counter_ahead : sync::Drift::either_behind;
     if (ranges_.unwritten(sync::write_stream(side), scope) > 0) return of_table;
     return follow_ups_.rows().drift_of(side, scope, row, columns, of_table);
@@ -79,11 +78,7 @@ struct Recheck {
     std::shared_ptr<sync::Observations> observations = {};
     std::function<bool(const sync::Observation&)> matches = {};
 
-    bool begin() const {
-        const bool has_any = observations->begin_recheck(matches);
-        if (INJECT("control.end_recheck_at_start")) observations->end_recheck(matches);
-        return has_any;
-    }
+    bool begin() const { return observations->begin_recheck(matches); }
 };
 
 template <class Job>
@@ -108,15 +103,13 @@ class MoverOf final : public Mover {
 }  // namespace
 
 std::optional<Nanos> awaits_unshadowed_write(const Migration& migration, const OwedWrites& owed) {
-    if (INJECT("control.forget_unshadowed_write")) return std::nullopt;
     const auto now = Shard::here().clock().wall_micros();
     const auto left = owed.follow_ups().window() - Micros(now - migration.shadow_since.value_or(now));
     return left > Nanos(0) ? std::min(std::optional(left), owed.follow_ups().unshadowed_for()) : std::nullopt;
 }
 
 bool has_journal_gaps(const OwedWrites& owed, routing::ScopeId scope, routing::Side shadow) {
-    return owed.of(shadow, scope).tagged(INJECT("control.take_risk_for_gap") ? sync::tag::kAtRisk : sync::tag::kRange) >
-           0;
+    return owed.of(shadow, scope).tagged(sync::tag::kRange) > 0;
 }
 
 void ask_journal(const OwedWrites& owed, routing::ScopeId scope, routing::Side shadow, sync::WorkOptions& options) {
@@ -152,7 +145,7 @@ void note_origin(const MoverOrder& order, sync::WorkOptions& work) {
         !migration.sync.is_partial && observations.holds_since(Kind::preloaded, migration.id, since);
     work.is_preloaded = order.kind == JobKind::copy ? follows_files : is_first_verify;
     const bool is_known = migration.sync.is_partial || migration.sync.full_verify || follows_files ||
-                          migration.copy.state == CopyState::done || INJECT("control.trust_forced_markers");
+                          migration.copy.state == CopyState::done;
     work.may_have_copied_primary =
         !is_known && observations.copied_side(migration.id, since) == routing::primary_of(migration.phase);
 }
@@ -184,11 +177,9 @@ WallMicros begin_guesses(const Migration& migration, const Recheck& earlier) {
 /// Whether the cluster with the originals of copied rows may have lost them. Their absence then shows no expiry.
 bool may_have_lost_originals(const Migration& migration, routing::Side copied) {
     const bool are_on_shadow = copied == routing::primary_of(migration.phase);
-    if (INJECT("control.expire_lost_rows") || (!are_on_shadow && INJECT("control.expire_lost_rows_of_primary")))
-        return false;
     const auto loss = are_on_shadow ? Doubt::Cause::shadow_lost : Doubt::Cause::primary_lost;
     return std::ranges::any_of(migration.sync.doubts, [loss](const Doubt& one) {
-        return one.cause == loss && !one.is_sample && (one.is_of_old_rows || INJECT("control.copy_expired_rows_back"));
+        return one.cause == loss && !one.is_sample && one.is_of_old_rows;
     });
 }
 
@@ -201,7 +192,7 @@ void doubt_markers(const Doubts& doubts, const sync::Pair& pair, const sync::Evi
     auto& observations = *evidence.observations;
     const auto schema = pair.from.schema();
     // Only a new process lacks the schema, and it lists the rows in any case.
-    if (!schema || INJECT("control.trust_markers_after_loss")) return;
+    if (!schema) return;
     for (const auto* table : sync::tables_in_scope(*schema, pair.scope, pair.tenant_column)) {
         const sync::Extent::TableName name(table->keyspace, table->name);
         const auto is_lost = [&name](const Doubt& one) {
@@ -219,7 +210,7 @@ void doubt_markers(const Doubts& doubts, const sync::Pair& pair, const sync::Evi
 /// The same for a shadow with the originals. The copies on the primary have no TTL either, so no cluster may have it.
 void doubt_originals(const Doubts& doubts, const sync::Pair& pair, const sync::Evidence& evidence) {
     const auto schema = pair.from.schema();
-    if (!schema || INJECT("control.trust_originals_after_loss")) return;
+    if (!schema) return;
     for (const auto* table : sync::tables_in_scope(*schema, pair.scope, pair.tenant_column)) {
         const auto is_lost = [table](const Doubt& one) {
             return one.cause == Doubt::Cause::shadow_lost && !one.is_sample && one.is_of_old_rows &&
@@ -282,12 +273,12 @@ std::unique_ptr<Mover> make_sync_mover(const MoverOrder& order, const std::vecto
             options.repeats_copy = !order.migration.sync.is_partial;
             auto guesses = unknown_ttls_of(order.migration, options.evidence);
             if (!is_resumed) pair.unknown_timestamp = begin_guesses(order.migration, guesses);
-            if (!INJECT("control.copy_unlisted_guess")) options.copied_side = copied;
+            options.copied_side = copied;
             // Cells keep their timestamps, but a copy would overwrite the shadow's lists and counters.
-            const bool only_adds = order.migration.sync.has_only_copy && !INJECT("control.copy_over_only_copy");
+            const bool only_adds = order.migration.sync.has_only_copy;
             if (only_adds) options.treatment = sync::Treatment::add;
             // A row that the shadow lacks may be one whose deletion the primary has lost.
-            options.saves_additions = only_adds && !INJECT("control.copy_without_undo");
+            options.saves_additions = only_adds;
             if (options.is_preloaded || only_adds) scan.lessor = nullptr;  // A member would not know.
             return std::make_unique<MoverOf<sync::Copy>>(std::move(guesses), std::move(pair), std::move(options),
                                                          std::move(scan));

@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include "base/inject.h"
-
 namespace penumbra::control {
 
 using routing::Side;
@@ -120,7 +118,7 @@ bool ClockWatch::follow_host(const Readings& readings) {
         return !reading || std::chrono::abs(reading->ahead) <=
                                std::max(std::chrono::abs(reading->ahead + step), options_.allowed_skew);
     };
-    if (!std::ranges::all_of(readings, allows) && !INJECT("control.follow_any_clock")) return false;
+    if (!std::ranges::all_of(readings, allows)) return false;
     options_.own_clock->set_offset(host_offset_);
     refused_offset_.reset();
     if (std::chrono::abs(step) > options_.allowed_skew)
@@ -129,7 +127,7 @@ bool ClockWatch::follow_host(const Readings& readings) {
 }
 
 void ClockWatch::take_clusters_time(const Readings& fresh) {
-    if (!options_.own_clock || !fresh[0] || !fresh[1] || INJECT("control.follow_any_clock")) return;
+    if (!options_.own_clock || !fresh[0] || !fresh[1]) return;
     const auto earlier = std::min(fresh[0]->ahead, fresh[1]->ahead);
     const auto later = std::max(fresh[0]->ahead, fresh[1]->ahead);
     const auto step = earlier + host_ahead();
@@ -157,8 +155,7 @@ void ClockWatch::check_first_time() {
     if (trust_.exchange(Trust::disputed) == Trust::disputed) return;
     const auto ahead = (readings_[0] ? readings_[0] : readings_[1])->ahead;
     const Nanos host_age = Micros(options_.own_clock->host_micros() - options_.written_at);
-    const bool keeps_host = (host_age >= Nanos(0) && host_age + ahead + options_.allowed_skew < Nanos(0)) ||
-                            INJECT("control.keep_first_clock");
+    const bool keeps_host = host_age >= Nanos(0) && host_age + ahead + options_.allowed_skew < Nanos(0);
     if (!keeps_host) {
         options_.own_clock->set_offset(host_offset_ + ahead);
         refused_offset_ = host_offset_;

@@ -52,7 +52,6 @@ void LossWatch::see_ring(Side side) {
     const auto& clock = Shard::here().clock();
     auto& ring = book_.service.rings[static_cast<std::size_t>(side)];
     if (!std::exchange(watched.was_seen, true)) {
-        if (INJECT("control.forget_ring")) ring = {};
         // The wall clock may have gone back since.
         const Nanos age = Micros(std::max<WallMicros>(clock.wall_micros() - ring.changed_at, 0));
         if (ring.changed_at != 0 && age < kExplainsFor) watched.ring_is_new_until = clock.now() + (kExplainsFor - age);
@@ -64,9 +63,8 @@ void LossWatch::see_ring(Side side) {
     ring.changed_at = clock.wall_micros();
     watched.ring_is_new_until = clock.now() + kExplainsFor;
     for (const auto& [id, migration] : book_.all()) {
-        const bool has_earlier_rows = was_cancelled(migration) && !INJECT("control.ignore_ring_after_cancel");
-        if ((!migration.sync.doubts.empty() || has_earlier_rows) && routing::primary_of(migration.phase) != side &&
-            !INJECT("control.verify_new_ring_at_quorum"))
+        if ((!migration.sync.doubts.empty() || was_cancelled(migration)) &&
+            routing::primary_of(migration.phase) != side)
             book_.note(id, event::ShadowRingChanged{});
     }
 }
@@ -96,13 +94,11 @@ void LossWatch::see_replication(Side side) {
 }
 
 void LossWatch::see_truncation(const sync::Finding& finding) {
-    if (INJECT("control.ignore_truncate")) return;
     const auto why = fmt::format("{}.{} was truncated on the {} alone", finding.table.first, finding.table.second,
                                  routing::to_string(routing::other(finding.primary)));
     // A primary that has returned from older files has forgotten a client's TRUNCATE.
     const bool may_be_clients = changes_.was_emptied_since(finding.table.first, finding.table.second,
-                                                           *finding.truncated_at - sync::kOneTruncate * 1000) ||
-                                INJECT("control.blame_primary_for_truncate");
+                                                           *finding.truncated_at - sync::kOneTruncate * 1000);
     std::size_t affected = 0;
     for (const auto id : finding.scopes) {
         const auto* migration = book_.find(id);
@@ -178,10 +174,10 @@ void LossWatch::note(const sync::Finding& finding) {
     // A node may have joined the primary without its rows.
     const bool is_primary_to_blame = finding.finder == sync::Finding::Finder::sample && is_whole_table &&
                                      !finding.shadow_only_lacks && has_new_ring(finding.primary) &&
-                                     !has_new_ring(shadow) && !INJECT("control.trust_joined_primary");
+                                     !has_new_ring(shadow);
     // A node that has joined without one table lacks the others too. A sample misses that where its rows are newer.
-    const bool is_unstreamed = is_whole_table && finding.replicas_lack_rows && !finding.may_be_hinted &&
-                               has_new_ring(shadow) && !INJECT("control.doubt_one_table_after_join");
+    const bool is_unstreamed =
+        is_whole_table && finding.replicas_lack_rows && !finding.may_be_hinted && has_new_ring(shadow);
     const auto why = finding.quorums_differ
                          ? fmt::format("{} found differences in {}{}", name_of(finding.finder), table,
                                        is_explained || is_primary_to_blame ? " after nodes joined or left" : "")

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <functional>
 
-#include "base/inject.h"
 #include "sync/evidence/written_rows.h"
 
 namespace penumbra::control {
@@ -67,7 +66,7 @@ RestartWatch::Troubles RestartWatch::find_troubles(routing::Side side, const Nod
     const auto is_listed = [&answer](const std::string& host) { return answer.nodes.contains(host); };
     // A cluster that replaces this one is no restart. A host that is missing for a while keeps its number.
     if (std::ranges::none_of(hosts, is_listed)) hosts.clear();
-    const bool has_lost_host = !std::ranges::all_of(hosts, is_listed) && !INJECT("control.forget_replaced_nodes");
+    const bool has_lost_host = !std::ranges::all_of(hosts, is_listed);
     // A host that has gone unseen may have died with its writes, and its ranges are not known any more.
     const bool suspects_all = has_lost_host && !was_watched;
     std::erase_if(watched.leaving, [&](const std::string& host) { return !is_listed(host) || answer.nodes.at(host); });
@@ -188,8 +187,7 @@ void RestartWatch::doubt(routing::Side side, const Exposure& exposure, std::size
         if (const auto doubted = migration.sync.doubts.rows(); !doubted.is_all() && !restart.witnesses.empty()) {
             restart.witnesses = restart.witnesses - doubted;
             // Nothing then rules older files out, so the repair of the shadow's own loss must not trust this primary.
-            if (restart.witnesses.empty() && side == routing::primary_of(migration.phase) &&
-                !INJECT("control.trust_without_witness"))
+            if (restart.witnesses.empty() && side == routing::primary_of(migration.phase))
                 restart.rows = restart.rows | exposure.within(migration.sync.doubts.rows({Doubt::Cause::shadow_lost}));
         }
         if (restart.rows.empty() && restart.witnesses.empty()) continue;
@@ -210,8 +208,7 @@ std::set<std::string> RestartWatch::keyspaces() const {
     std::set<std::string> names;
     for (const auto& table : tables()) {
         const auto covers = [&table](const auto& one) {
-            return routing::is_shadowed(one.second.phase) &&
-                   (one.second.scope.names(table.first, table.second) || INJECT("control.watch_foreign_replicas"));
+            return routing::is_shadowed(one.second.phase) && one.second.scope.names(table.first, table.second);
         };
         if (!names.contains(table.first) && std::ranges::any_of(book_.all(), covers)) names.insert(table.first);
     }

@@ -109,8 +109,7 @@ TableRecord::Origin TableWatch::origin_of(const TableName& name, const TableReco
     // The backup may also lack the migration that has the table.
     const auto& unconfirmed = book_.service.unconfirmed;
     const bool may_have_moved = backup_may_lack_it && schemas_[0] && schemas_[0]->has_keyspace(name.first) &&
-                                (unconfirmed.contains("") || unconfirmed.contains(name.first)) &&
-                                !INJECT("control.disown_table_of_lost_migration");
+                                (unconfirmed.contains("") || unconfirmed.contains(name.first));
     return may_have_moved || std::ranges::any_of(book_.all(), may_have_it) ? own : foreign;
 }
 
@@ -139,7 +138,7 @@ void TableWatch::end_contest(const TableName& name) {
 
 void TableWatch::end_proofs(const TableName& name, const TableRecord& before, const TableRecord& after,
                             routing::Side changed) {
-    if (changes_.is_changing(name.first, name.second) || INJECT("control.trust_new_tables")) return;
+    if (changes_.is_changing(name.first, name.second)) return;
     const auto at = static_cast<std::size_t>(changed);
     // A new table with a pending change came through the proxy, and its writes are pending behind that change.
     if (before.identity[at].empty() && is_pending(changed, name)) return;
@@ -197,7 +196,7 @@ TableWatch::Missing TableWatch::missing(const Migration& migration) const {
         if (changes_.is_changing(table->keyspace, table->name)) continue;
         return {column ? fmt::format("the column {} of {}", column->name, table->cql_name()) : table->cql_name()};
     }
-    return {{}, std::ranges::any_of(book_.service.unready, lacks_change) && !INJECT("control.in_step_without_ddl")};
+    return {{}, std::ranges::any_of(book_.service.unready, lacks_change)};
 }
 
 bool TableWatch::refuses_copy(const Migration& migration) const {

@@ -5,7 +5,6 @@
 #include <cctype>
 #include <optional>
 
-#include "base/inject.h"
 #include "control/model/replica_counts.h"
 #include "control/readiness/verdict.h"
 #include "cql/protocol/version.h"
@@ -164,7 +163,7 @@ Task<Status> Guardrails::refresh(Deadline by) {
     const auto now = Shard::here().clock().now();
     const bool may_differ = settings.empty() ? now - version_at_ >= UserGate::kTrusted
                                              : settings != settings_ && switches_in(settings) != switches_in(settings_);
-    if (read_at_ && may_differ && !INJECT("control.trust_earlier_prepare")) ++version_;
+    if (read_at_ && may_differ) ++version_;
     if (!read_at_ || may_differ) version_at_ = now;
     settings_ = std::move(settings);
     read_at_ = since;

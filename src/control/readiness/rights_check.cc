@@ -54,7 +54,7 @@ Task<Status> RightsCheck::read(Side side, Deadline by) {
     // A change of LOGIN outdates an attempt, as a change of the password does.
     for (auto& [id, attempt] : cluster.attempts) {
         const bool is_same = cluster.roles.value().can_log_in(attempt.user) == read.value().can_log_in(attempt.user);
-        if (is_same || INJECT("control.keep_attempt_across_login")) continue;
+        if (is_same) continue;
         attempt.hash.reset();
         attempt.due_at = {};
     }

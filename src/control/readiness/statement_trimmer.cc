@@ -4,7 +4,6 @@
 #include <utility>
 #include <vector>
 
-#include "base/inject.h"
 #include "control/readiness/statement_gate.h"
 
 namespace penumbra::control {
@@ -45,7 +44,6 @@ Task<bool> StatementTrimmer::trim() {
 Task<Result<proxy::Usage::Verdict>> StatementTrimmer::verdict_of(proxy::UsedStatementPtr statement) {
     using Verdict = proxy::Usage::Verdict;
     constexpr Nanos kTimeout = Seconds(2);
-    if (INJECT("control.trim_unchecked_statements")) co_return Verdict::harmless;
     const auto source = source_.schema();
     const auto target = target_.schema();
     if (!source || !target) co_return fail(Errc::unavailable, "a schema is not known");

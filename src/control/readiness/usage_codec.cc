@@ -11,7 +11,6 @@
 #include <boost/json.hpp>
 
 #include "base/capacities.h"
-#include "base/inject.h"
 #include "control/store/row_json.h"
 
 namespace penumbra::control {
@@ -236,7 +235,6 @@ std::map<std::string, std::string> usage_notes(const proxy::UsageRecord& record,
         auto& note = notes[std::to_string(entry.key % kUsageNotes)];
         if (append_entry(entry.json, capacities().stored_usage_bytes, note)) continue;
         count_exceeded(Capacity::stored_usage_bytes);
-        if (INJECT("control.store_usage_without_gap")) continue;
         for (const auto* table : entry.tables) {
             auto& seen_at = gaps[{entry.kind, *table}];
             seen_at = std::max(seen_at, entry.seen_at);

@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "base/capacities.h"
-#include "base/inject.h"
 #include "control/readiness/usage_codec.h"
 
 namespace penumbra::control {
@@ -22,7 +21,7 @@ Task<Status> UsageKeeper::start() {
     AWAIT_VALUE(const auto notes, book_.on_store(&StateStore::usage_notes));
     const auto& clock = Shard::here().clock();
     Seconds pause(0);
-    if (const auto time = notes.find(kTimeNote); time != notes.end() && !INJECT("control.age_usage_in_pause")) {
+    if (const auto time = notes.find(kTimeNote); time != notes.end()) {
         CO_TRY(pause, pause_since(std::string(kUsageNoteRows) + kTimeNote, time->second, clock));
     }
     for (const auto& [name, text] : notes) {

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "base/inject.h"
 #include "control/readiness/probe_window.h"
 #include "control/readiness/verdict.h"
 #include "cql/types/type.h"
@@ -108,7 +107,7 @@ Task<std::vector<std::string>> UserGate::problems_of(const proxy::Usage::User* u
     }
     if (!is_accepted) problems.push_back(fmt::format("{} {} {}", login->user, kCannotLogIn, cluster));
     RequiredRights required_here;
-    if (!lacking.empty() && !INJECT("control.ignore_views_of_primary")) required_here.set_schema(current_.schema());
+    if (!lacking.empty()) required_here.set_schema(current_.schema());
     const auto is_refused_here = [&](const proxy::UsedPermission& used) {
         return here.rights && (!is_allowed(*here.rights, used) || !required_here.missing(*here.rights, {used}).empty());
     };

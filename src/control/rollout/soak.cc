@@ -5,8 +5,6 @@
 
 #include <fmt/format.h>
 
-#include "base/inject.h"
-
 namespace penumbra::control {
 
 namespace {
@@ -16,7 +14,7 @@ namespace {
 std::uint64_t usual_failures(const proxy::ScopeOutcomes& before, std::uint64_t answers) {
     constexpr std::uint64_t kFewestFailures = 3;  // fewer show no rate
     constexpr double kHighestRate = 0.01;         // a higher one comes from an outage
-    if (before.failures < kFewestFailures || answers == 0 || INJECT("control.soak_awaits_quiet")) return 0;
+    if (before.failures < kFewestFailures || answers == 0) return 0;
     const auto rate = static_cast<double>(before.failures) / static_cast<double>(before.answers + before.failures);
     const auto expected = std::min(rate, kHighestRate) * static_cast<double>(answers);
     return static_cast<std::uint64_t>(std::ceil((2 * expected) + (3 * std::sqrt(expected)))) + 1;

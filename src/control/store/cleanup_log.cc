@@ -6,7 +6,6 @@
 
 #include <fmt/format.h>
 
-#include "base/inject.h"
 #include "control/store/records.h"
 #include "cql/types/value.h"
 
@@ -44,7 +43,7 @@ bool allows_pattern(const std::vector<routing::TablePattern>& allow, std::string
 /// Whether two spellings name the same rows in every table.
 bool is_same_tenant(const std::string& one, const std::string& other, const TableRecords& tables) {
     if (one == other) return true;
-    if (spelling_key(one) != spelling_key(other) || INJECT("control.compare_cleaned_spelling")) return false;
+    if (spelling_key(one) != spelling_key(other)) return false;
     return std::ranges::all_of(tables, [&](const auto& table) {
         if (table.second.tenant_key.empty()) return true;
         const auto type = tenant_type_of(table.second);
@@ -134,8 +133,8 @@ WallMicros CleanupLog::last_of(Migration migration, WallMicros now) const {
     for (const auto& cleaned : cleaned_of(migration)) {
         const auto is_common = [&](const auto& known) {
             const auto& [keyspace, name] = known.first;
-            const bool may_have_rows = migration.scope.all_tenants() || migration.scope.splits_partitions ||
-                                       !known.second.tenant_key.empty() || INJECT("control.refuse_after_other_cleanup");
+            const bool may_have_rows =
+                migration.scope.all_tenants() || migration.scope.splits_partitions || !known.second.tenant_key.empty();
             return may_have_rows && cleaned.covers_table(keyspace, name) &&
                    migration.scope.covers_table(keyspace, name);
         };

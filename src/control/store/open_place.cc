@@ -4,7 +4,6 @@
 
 #include <fmt/format.h>
 
-#include "base/inject.h"
 #include "base/log.h"
 #include "control/model/shadow_state.h"
 #include "control/store/etcd_backend.h"
@@ -133,7 +132,7 @@ void warn_unless_deferred(const Status& deferred) {
 Result<OpenPlace> open_place(const StatePlace& place, storage::StateDirectory& directory, OpenFor purpose) {
     const bool leads = place.fleet_directory != nullptr;
     // A supervisor repeats the start until etcd is back. That start still requires the last writes of the last run.
-    const bool defers = place.etcd && !leads && !INJECT("control.forget_run_at_failed_start");
+    const bool defers = place.etcd && !leads;
     if (defers) warn_unless_deferred(directory.defer_run());
     TRY(auto inspected, inspect_place(place, directory, purpose));
     auto& [backend, not_taken, rows, state, lacks_journal] = inspected;
@@ -153,7 +152,7 @@ Result<OpenPlace> open_place(const StatePlace& place, storage::StateDirectory& d
     opened.rows = std::make_unique<RowStore>(std::move(backend), std::move(rows));
     opened.migrations = std::make_unique<MigrationStore>(*opened.rows, std::move(state.migrations));
     if (!leads && (lacks_journal || opened.rows->backend().was_cut_off())) {
-        opened.rows->backend().set_recovery_pending(!INJECT("control.forget_crash_at_failed_start"));
+        opened.rows->backend().set_recovery_pending(true);
         TRY(record_crash(opened, state.tables, sync::LastWrites::of_previous(directory), lacks_journal));
         opened.rows->backend().set_recovery_pending(false);
     }

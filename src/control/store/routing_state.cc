@@ -4,7 +4,6 @@
 
 #include <fmt/format.h>
 
-#include "base/inject.h"
 #include "control/store/record_rows.h"
 #include "control/store/row_archive.h"
 #include "storage/whole_file.h"
@@ -17,7 +16,7 @@ constexpr std::string_view kRoutingKind = "penumbra-routing-state";
 
 Status check_keyspace_map(const RoutingState& stored, const cql::KeyspaceMap* map) {
     const auto given = map ? *map : cql::KeyspaceMap();
-    if (given.text() == stored.keyspace_map || INJECT("control.change_keyspace_map")) return ok();
+    if (given.text() == stored.keyspace_map) return ok();
     TRY(const auto before, cql::KeyspaceMap::parse(stored.keyspace_map));
     const auto is_renamed_in_use = [&](const std::string& keyspace) {
         const auto uses_it = [&keyspace](const Migration& migration) {

@@ -7,7 +7,6 @@
 
 #include <fmt/format.h>
 
-#include "base/inject.h"
 #include "cql/language/lexer.h"
 #include "cql/language/parser.h"
 #include "cql/language/rewrite.h"
@@ -121,7 +120,6 @@ Result<std::string_view> renamed_keyspace(std::string_view name, const Renaming&
 }
 
 Result<std::string> renamed_statement(const Statement& statement, const Renaming& names) {
-    if (INJECT("cql.keep_name_in_ddl") && statement.schema) return std::string(statement.text);
     Decoder decoder(statement.text);
     std::deque<std::string> texts;
     std::vector<Replacement> replacements;

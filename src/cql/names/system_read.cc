@@ -8,7 +8,6 @@
 
 #include <fmt/format.h>
 
-#include "base/inject.h"
 #include "cql/language/parser.h"
 #include "cql/language/rewrite.h"
 #include "cql/names/renamed_text.h"
@@ -294,8 +293,7 @@ Status SystemRead::answer(const FrameView& frame, const Renaming& to_source, Byt
             const auto name = is_of_keyspace && i == 2 ? kKeyspaceName
                               : selected_.empty()      ? columns[i].name
                                                        : std::string_view(selected_[i]);
-            auto value = shown(columns[i], name, text_of(row[i].bytes()), to_source);
-            if (!value && INJECT("cql.show_hidden_keyspace")) value = text_of(row[i].bytes());
+            const auto value = shown(columns[i], name, text_of(row[i].bytes()), to_source);
             if (!value) return cells.resize(start);
             if (i >= first) write_value(writer, row[i].has_value() ? CellView(bytes_of(*value)) : row[i]);
         }

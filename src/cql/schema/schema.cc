@@ -5,7 +5,6 @@
 #include <cctype>
 
 #include "base/enum_names.h"
-#include "base/inject.h"
 #include "cql/schema/index_columns.h"
 
 namespace penumbra::cql {
@@ -90,7 +89,6 @@ std::optional<std::int64_t> Table::dropped_at(const std::string& column_name) co
 
 std::chrono::seconds Table::tombstone_life() const {
     constexpr std::int64_t kForever = INT32_MAX;
-    if (INJECT("cql.ignore_tombstone_gc")) return std::chrono::seconds(gc_grace_seconds);
     if (tombstone_gc == "disabled") return std::chrono::seconds(kForever);
     if (tombstone_gc == "repair")
         return std::chrono::seconds(has_one_replica ? 0 : std::min(propagation_delay, kForever));

@@ -2,7 +2,6 @@
 
 #include <fmt/format.h>
 
-#include "base/inject.h"
 #include "proxy/shard/shard_services.h"
 
 namespace penumbra::proxy {
@@ -57,8 +56,7 @@ Task<Result<std::unique_ptr<cluster::LoginAttempt>>> begin_login(ShardServices* 
     }
     // A node that has just stalled is not known as such yet.
     const auto patience = Deadline::in(clock, login_patience(shard->context().cluster(side)));
-    const auto first_by = INJECT("proxy.log_in_on_stalled_node") ? by : patience;
-    auto begun = co_await shard->pool(side).begin_login(version, by, first_by);
+    auto begun = co_await shard->pool(side).begin_login(version, by, patience);
     co_return begun;
 }
 
@@ -90,9 +88,8 @@ Task<std::uint32_t> choose_generation(ShardServices* shard, routing::Side side, 
     auto& generations = shard->logins().generations;
     const auto generation = generations.current(*login);
     const auto there = shard->login_policy().login_on(other, login);
-    const bool is_checked = generations.is_checked(*login, Shard::here().now()) ||
-                            (shard->default_primary() == other && there == login) ||
-                            INJECT("proxy.share_withdrawn_login");
+    const bool is_checked =
+        generations.is_checked(*login, Shard::here().now()) || (shard->default_primary() == other && there == login);
     if (is_checked || !cluster.authenticator()) co_return generation;
 
     const bool is_connected = shard->pool(other).has_connections(*cluster::in_generation(there, generation));

@@ -11,7 +11,6 @@
 #include <openssl/rand.h>
 
 #include "base/clock.h"
-#include "base/inject.h"
 #include "storage/whole_file.h"
 
 namespace penumbra::proxy {
@@ -74,7 +73,7 @@ void LoginVerifiers::load_confirmations() {
     for (std::string user, fingerprint; in >> user >> fingerprint;) {
         const auto found = verifiers_.find(user);
         if (found == verifiers_.end()) continue;
-        found->second.is_confirmed = was_watched(state, clock_) || INJECT("proxy.trust_unwatched_logins");
+        found->second.is_confirmed = was_watched(state, clock_);
         if (fingerprint != kNoFingerprint) found->second.fingerprint = fingerprint;
     }
 }

@@ -5,7 +5,6 @@
 
 #include <openssl/sha.h>
 
-#include "base/inject.h"
 #include "cluster/stored_roles.h"
 
 namespace penumbra::proxy {
@@ -52,7 +51,7 @@ Task<void> LoginWatch::poll() {
     for (const auto side : routing::kSides) co_await read_restrictions(side);
     const bool is_up = context_.cluster(login_side_).is_connected();
     const bool is_empty = co_await verifiers_.is_empty();
-    if (is_up && !is_empty && !INJECT("proxy.keep_withdrawn_logins")) co_await review_verifiers();
+    if (is_up && !is_empty) co_await review_verifiers();
     co_await verifiers_.set_watch(is_up ? LoginVerifiers::Watch::running : LoginVerifiers::Watch::outage);
 }
 

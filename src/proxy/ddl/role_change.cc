@@ -7,7 +7,6 @@
 
 #include <fmt/format.h>
 
-#include "base/inject.h"
 #include "cql/language/parser.h"
 #include "cql/language/rewrite.h"
 #include "proxy/client/backend_reply.h"
@@ -122,8 +121,7 @@ Task<std::optional<Unmirrored>> mirror_role_change(ShardServices* shard, ClientP
     if (!login) co_return Unmirrored{"this client has no login there"};
     // A cluster that is up replaces a lost control connection within a few round trips.
     const auto is_settled = [&cluster] { return cluster.is_connected() || cluster.is_down(); };
-    if (!INJECT("proxy.take_reconnect_for_outage"))
-        co_await cluster.changed().wait_until(Deadline::in(Shard::here().clock(), Seconds(1)), is_settled);
+    co_await cluster.changed().wait_until(Deadline::in(Shard::here().clock(), Seconds(1)), is_settled);
     const auto& pending = *shard->context().owed_schema;
     const auto is_due = [](const auto& change) { return change.state == schema::OwedSchemaChange::State::owed; };
     schema::RoleOutcome outcome{Kind::not_taken, "it is not reachable"};
@@ -140,7 +138,7 @@ Task<std::optional<Unmirrored>> mirror_role_change(ShardServices* shard, ClientP
     const bool exists = outcome.kind == Kind::exists;
     if (outcome.kind == Kind::applied || (exists && statement.verb == RoleVerb::grant)) co_return std::nullopt;
     Unmirrored failure{outcome.why, false, exists, outcome.kind == Kind::not_taken, 0, by};
-    if (failure.is_pending && !INJECT("proxy.forget_role_change")) {
+    if (failure.is_pending) {
         schema::OwedSchemaChange change;
         change.to = other;
         change.sent = std::make_shared<const schema::SentChange>(schema::SentChange{std::move(text), login});
@@ -206,8 +204,7 @@ Task<FirstOutcome> run_on_first(ShardServices* shard, ClientPtr client, routing:
     const auto by = Deadline::in(clock, shard->options().schema_timeout);
     auto reply = co_await ask_primary(client, side, keyspace, frame, by);
     bool is_applied = cluster::is_result(reply);
-    if (schema::RoleOutcome::of(*statement, reply).kind == Kind::not_taken && !cluster::is_surely_refused(reply) &&
-        !INJECT("proxy.leave_role_change_unknown")) {
+    if (schema::RoleOutcome::of(*statement, reply).kind == Kind::not_taken && !cluster::is_surely_refused(reply)) {
         const auto soon = Deadline::in(clock, shard->options().request_timeout);
         auto again = co_await ask_primary(client, side, keyspace, frame, soon);
         const auto kind = schema::RoleOutcome::of(*statement, again).kind;
@@ -273,7 +270,7 @@ Task<void> change_role(ShardServices* shard, ClientPtr client, std::int16_t stre
     } else if (!mirrored.value().empty()) {
         failure = co_await mirror_role_change(shard, client, other, mirrored.value(), sender_hash);
         turn.reset();  // SchemaKeeper needs it
-        if (failure && failure->is_pending && failure->attempt_ends && !INJECT("proxy.answer_before_role_change")) {
+        if (failure && failure->is_pending && failure->attempt_ends) {
             const bool is_applied = co_await await_role_change(shard, other, failure->id, *failure->attempt_ends);
             if (is_applied) failure.reset();
         }

@@ -8,7 +8,6 @@
 
 #include <fmt/format.h>
 
-#include "base/inject.h"
 #include "cql/ddl/effect.h"
 #include "cql/language/parser.h"
 #include "cql/protocol/response_peeks.h"
@@ -234,8 +233,7 @@ Task<std::optional<Bytes>> Work::spare_others_rows(Work* work) {
     const auto why = co_await schema::removal_refusal(work->context().check_removal, &*work->statement, work->keyspace);
     if (why && why.value().empty()) co_return std::nullopt;
     // The next leader would not know this change, and could run a later one before it.
-    if (!why && why.error().code == Errc::shutting_down && work->shard->fleet() &&
-        !INJECT("proxy.drop_while_leaving")) {
+    if (!why && why.error().code == Errc::shutting_down && work->shard->fleet()) {
         co_return error_frame(work->client->version(), cql::ErrorCode::is_bootstrapping,
                               "the leader of the fleet is changing; the statement was not executed");
     }
@@ -275,8 +273,7 @@ schema::OwedSchemaChange Work::note() const {
                (ddl->object == Object::table || ddl->object == Object::keyspace) &&
                schema::object_of(parsed, earlier.keyspace).meets(object);
     };
-    if (std::ranges::none_of(context().owed_schema->list(there()), drops_it) || INJECT("proxy.name_dropped_table"))
-        change.other_table = id_on(there());
+    if (std::ranges::none_of(context().owed_schema->list(there()), drops_it)) change.other_table = id_on(there());
     return change;
 }
 
@@ -324,8 +321,7 @@ Task<schema::MadeThere> Work::make(const Work* work, sync::Acceptance accepted, 
 /// writers, and removes their rows. It is pending before the client's response, as that of a TRUNCATE is.
 Task<void> resync_successor(const Work* work) {
     const auto& [keyspace, name] = work->subject;
-    if (!work->context().owed_schema->was_emptied_since(keyspace, name, 0) || INJECT("proxy.trust_successor_table"))
-        co_return;
+    if (!work->context().owed_schema->was_emptied_since(keyspace, name, 0)) co_return;
     std::vector<schema::TableName> tables;
     tables.emplace_back(keyspace, name);
     const auto by = Deadline::in(Shard::here().clock(), work->shard->options().request_timeout);
@@ -509,8 +505,7 @@ Task<void> change_schema(ShardServices* shard, ClientPtr client, std::int16_t st
     // The next leader must finish it before a client creates the table or the column again, and replay no older write.
     if (shard->fleet() && announcement.removes_data())
         co_await schema::publish_pending(work.context().on_pending_schema);
-    if (is_stored && schema::changes_default_ttl(change) && !INJECT("proxy.overtake_write_with_default_ttl"))
-        co_await await_earlier_writes(&work);
+    if (is_stored && schema::changes_default_ttl(change)) co_await await_earlier_writes(&work);
     if (!in_passing) reply = co_await work.ask();
     if (const auto accepted = sync::Acceptance::of(*reply)) {
         // A DROP with IF EXISTS also succeeds without a change. One that was asked in passing is older than `change`.

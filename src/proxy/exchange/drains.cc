@@ -206,12 +206,12 @@ Task<Status> Drains::end_leased_requests(std::vector<ScopeId> scopes, SlowWrites
         if (!is_leased(exchange)) return;
         const auto& request = exchange.request();
         const bool may_pass = slow == SlowWrites::await && request.flags.is_mirrored && request.touches_rows() &&
-                              !shard_.journal_is_full() && !INJECT("proxy.hand_over_times_writes_out");
+                              !shard_.journal_is_full();
         const auto patience = may_pass ? std::min(shard_.write_patience().of(false), longest_write) : longest_write;
         const Deadline due{request.arrived_at(shard_.options().request_timeout) + patience};
-        const bool is_slow = due.passed(clock.now()) && !INJECT("proxy.hand_over_awaits_slow_writes");
+        const bool is_slow = due.passed(clock.now());
         if (is_slow && may_pass) return pass(exchange, passed);
-        next_look = next_look.value_or(by).or_sooner(due.passed(clock.now()) ? by : due);
+        next_look = next_look.value_or(by).or_sooner(is_slow ? by : due);
         for (const auto side : routing::kSides) {
             if (is_slow) exchange.abandon(side);
         }

@@ -4,7 +4,6 @@
 
 #include "base/assert.h"
 #include "base/inject.h"
-#include "fleet/rules.h"
 #include "proxy/client/login_checks.h"
 #include "proxy/exchange/exchange_pool.h"
 #include "proxy/exchange/hand_over.h"
@@ -366,10 +365,10 @@ void Exchange::on_primary_end(const cql::FrameView* frame, const Error* error) {
     }
     if (primary_.is_ok()) {
         report_executed(shard_, request_);
-    } else if (!INJECT("proxy.forget_failed_statement")) {
+    } else {
         report_failed(shard_, request_, frame);
     }
-    if (flags_.is_handed_over && !primary_.is_ok() && !INJECT("proxy.refuse_handed_over_write")) [[unlikely]] {
+    if (flags_.is_handed_over && !primary_.is_ok()) [[unlikely]] {
         // A refusal would tell the client that nothing was applied. The write becomes pending for the present shadow.
         const auto phase = shard_.router()->of_scope(request_.scopes.front()).route.phase;
         primary_.adopt({routing::primary_of(phase), LegOutcome::unknown});
@@ -392,7 +391,7 @@ void Exchange::on_primary_end(const cql::FrameView* frame, const Error* error) {
 bool Exchange::retry_shared_read(const cql::FrameView* frame) {
     if (!request_.flags.is_shared || !request_.deadline.is_armed()) return false;
     // The leader may reach a cluster that this proxy cannot.
-    if (frame && fleet::holds(fleet::Rule::share_holds, shard_.share().holds(lease_clock()))) [[likely]]
+    if (frame && shard_.share().holds(lease_clock())) [[likely]]
         return false;
     request_.flags.needs_leader = true;
     restart_read();

@@ -5,7 +5,6 @@
 #include <fmt/format.h>
 
 #include "base/assert.h"
-#include "base/inject.h"
 #include "cql/language/parser.h"
 #include "cql/language/rewrite.h"
 #include "proxy/client/backend_reply.h"
@@ -169,7 +168,7 @@ bool refuse_unknown_table(ShardServices& shard, const ClientRequest& request, bo
     if (!routing::is_shadowed(router.default_phase()) && std::ranges::all_of(router.migration_phases(), is_default))
         return false;
     // Such a table is new and empty, or one of a server's virtual tables.
-    if ((is_schema_current && !request.is_write()) || INJECT("proxy.use_unknown_table")) return false;
+    if (is_schema_current && !request.is_write()) return false;
 
     const auto may_move = [&](const PlanPart& part) { return part.is_unknown && !is_outside_migrations(shard, part); };
     const auto found = std::ranges::find_if(

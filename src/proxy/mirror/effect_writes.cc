@@ -5,7 +5,6 @@
 #include <set>
 #include <utility>
 
-#include "base/inject.h"
 #include "cql/language/lexer.h"
 #include "proxy/mirror/listed_partitions.h"
 #include "proxy/plan/binder.h"
@@ -50,7 +49,6 @@ sync::OwedResync effect_row(const PlanPart& part, const cql::ValuesView& values)
 std::vector<Binder::Edit> narrowed_to(std::span<const BytesView> key, const cql::Statement& statement,
                                       const cql::Table& table) {
     std::vector<Binder::Edit> edits;
-    if (INJECT("proxy.repeat_list_for_each_partition")) return edits;
     const auto columns = table.partition_key();
     for (std::size_t i = 0; i < key.size(); ++i) {
         const auto& column = columns[i]->name;

@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/inject.h"
-
 namespace penumbra::proxy {
 
 namespace {
@@ -55,7 +53,7 @@ ListedPartitions::ListedPartitions(std::span<const Piece> pieces) {
     for (const auto& piece : pieces) {
         for (const auto& part : piece.plan->parts) {
             ++parts;
-            if (part.key_lists.empty() || is_past_limits_ || INJECT("proxy.resync_table_for_list")) continue;
+            if (part.key_lists.empty() || is_past_limits_) continue;
             auto partitions = list_partitions(piece, part);
             if (partitions) {
                 count += partitions->size();

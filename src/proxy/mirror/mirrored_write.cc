@@ -4,7 +4,6 @@
 
 #include "base/inject.h"
 #include "cql/protocol/response_peeks.h"
-#include "fleet/rules.h"
 #include "proxy/client/backend_reply.h"
 #include "proxy/mirror/journal_size.h"
 #include "proxy/mirror/write_reports.h"
@@ -75,8 +74,7 @@ bool MirroredWrite::run() {
         // The request stays open until then, so a crash cannot lose the follow-up unnoticed.
         const auto last = outcome();
         // A switch waits for the follow-up of this write. More writes of its kind must not extend that wait.
-        if (last.is_refused_for_good && last.shadow.outcome == LegOutcome::unknown &&
-            !INJECT("proxy.shadow_refused_writes")) {
+        if (last.is_refused_for_good && last.shadow.outcome == LegOutcome::unknown) {
             for (const auto& piece : request_.pieces)
                 piece.plan->follows_primary_until = Shard::here().now() + sync::FollowUps::kPatience;
         }
@@ -97,7 +95,7 @@ bool MirroredWrite::run() {
 
 bool MirroredWrite::may_expire_apart() const {
     return Shard::here().now() - primary_.sent_at() > sync::FollowUps::kPromptWrite &&
-           request_.any_plan(&Plan::may_expire) && !INJECT("proxy.trust_slow_ttl");
+           request_.any_plan(&Plan::may_expire);
 }
 
 MergeStep MirroredWrite::ask_merge_rule() const {
@@ -157,8 +155,7 @@ bool MirroredWrite::carry_out(MergeStep step) {
         case MergeStep::tell_of_primary:
             if (response_.kept().empty()) {
                 // A failover may make the shadow the primary before a resync has removed the write there.
-                const bool is_nowhere =
-                    !shadow_.may_have_write() || primary_.stale_statement() || INJECT("proxy.refuse_write_on_shadow");
+                const bool is_nowhere = !shadow_.may_have_write() || primary_.stale_statement();
                 response_.answer_failure(primary_error_, is_nowhere ? primary_.applied() : Applied::unknown);
             } else {
                 response_.answer_kept();
@@ -186,7 +183,7 @@ void MirroredWrite::ask_leader() {
         shadow_.cancel_deadline();
         shadow_.give_up({Errc::timeout, "the shadow is slower than the primary, so the leader journals the write"});
     }
-    request_.flags.was_shadowed = shadow_.may_have_write() && !INJECT("proxy.hide_shadow_from_leader");
+    request_.flags.was_shadowed = shadow_.may_have_write();
     // As on the leader, the client gets the primary's own refusal even if the shadow has the write.
     const bool may_be_applied =
         primary_.outcome() != LegOutcome::refused || (response_.kept().empty() && shadow_.may_have_write());
@@ -216,7 +213,8 @@ bool MirroredWrite::end_after_leader() {
 }
 
 bool MirroredWrite::needs_follow_up() const {
-    if (!has_asked_leader() || fleet::holds(fleet::Rule::half_write_is_kept, false)) return false;
+    if (!has_asked_leader() || INJECT("fleet.half_write_is_kept")) return false;
+    // The leader may know nothing of a write that one cluster has.
     if (at_leader_ != AtLeader::applied) return primary_.outcome() != LegOutcome::refused || shadow_.may_have_write();
     // Both clusters have the write by now, and an unconfirmed attempt is a late copy of it.
     WriteOutcome late;
@@ -253,7 +251,7 @@ void MirroredWrite::time_out() {
     if (is_refused_for_good()) return response_.answer_kept();
     if (shadow_.is_reading_back()) {
         // The shadow is not at fault, so the journal must not stand in for it. It is too late to send anything.
-        if (!INJECT("proxy.acknowledge_uncopied_row")) carry_out(MergeStep::tell_of_shadow);
+        carry_out(MergeStep::tell_of_shadow);
         shadow_.abort_copy();
         return;
     }

@@ -22,7 +22,7 @@ std::uint8_t shadow_stream(routing::Side primary) {
 
 /// A resync carries no tombstone of this write to the shadow, and cannot take one away from there.
 void raise_floors(ShardServices& shard, const ClientRequest& request, const WriteOutcome& outcome) {
-    if (request.is_counter() || INJECT("proxy.forget_floor")) return;
+    if (request.is_counter()) return;
     auto& floors = *shard.context().floors;
     const auto now = Shard::here().clock().wall_micros();
     const auto of_frame = request.is_conditional() ? now : request.write_timestamp();
@@ -68,7 +68,6 @@ bool has_unrepeatable_values(const ClientRequest& request, const ShardServices& 
 
 std::size_t append_follow_ups_ahead(ShardServices& shard, const ClientRequest& request,
                                     const std::function<void(bool)>& done) {
-    if (INJECT("proxy.outlive_lease_without_follow_up")) return 0;
     auto& follow_ups = *shard.context().follow_ups;
     const auto shadow = routing::other(routing::primary_of(request.phase));
     const auto scopes = pending_scopes(request);
@@ -98,7 +97,7 @@ bool PendingEntries::append_intents() {
     progress_.intents_in_flight = JournalEntries::count(entries, scopes);
     // A crash brings back the intents of acknowledged writes too. They must not explain writes that a primary has lost.
     head_.clear();
-    if (!INJECT("proxy.intent_explains_loss")) sync::Footprint{0, 0, false}.append_to(head_);
+    sync::Footprint{0, 0, false}.append_to(head_);
     for (const auto scope : scopes) {
         for (const auto& entry : entries) {
             if (!entry.is_for(scope)) continue;
@@ -136,7 +135,7 @@ void PendingEntries::append(PendingForm form, const WriteOutcome& outcome) {
     const bool may_replay = outcome.acceptance || form == PendingForm::for_both;
     // An intent explains no difference to a verify, so it suffices only beside the write's follow-up.
     if (form == PendingForm::rows && !intents_.empty() && !outcome.is_decided() &&
-        (may_change_late(request_, outcome, false) || INJECT("proxy.explain_by_intent_alone"))) {
+        may_change_late(request_, outcome, false)) {
         promote_intents();
         progress_.state = Owing::durable;
     } else if (progress_.needs_ranges && !has_unrecorded_ttl()) {
@@ -192,9 +191,8 @@ void PendingEntries::append_statement(PendingForm form, const WriteOutcome& outc
     const auto statement = builder.statement(form, shard_.options(), shard_.edit());
     // The primary began to count the TTLs when it got the write, and the shadow may have taken seconds to fail.
     const auto& clock = Shard::here().clock();
-    const bool is_dated = !has_effect && !INJECT("proxy.date_write_at_append");
     const auto age = std::chrono::duration_cast<Micros>(clock.now() - outcome.primary.sent_at).count();
-    const auto written_at = is_dated ? std::optional(clock.wall_micros() - age) : std::nullopt;
+    const auto written_at = has_effect ? std::nullopt : std::optional(clock.wall_micros() - age);
     for (const auto scope : scopes) {
         Bytes with_effect;
         if (has_effect)
@@ -244,9 +242,7 @@ void PendingEntries::append_ranges() {
 /// missing, the write therefore also gets its usual entries.
 bool PendingEntries::has_unrecorded_ttl() const {
     const auto& context = shard_.context();
-    if (progress_.primary.outcome != LegOutcome::ok || !context.range_orders->has_reserve() ||
-        INJECT("proxy.leave_first_ttl_to_range"))
-        return false;
+    if (progress_.primary.outcome != LegOutcome::ok || !context.range_orders->has_reserve()) return false;
     const auto now = Shard::here().clock().wall_micros() / 1'000'000;
     std::int64_t expires = 0;
     for (const auto& piece : request_.pieces) {
@@ -285,7 +281,7 @@ void PendingEntries::note_row_marker_expiries() const {
             const auto of_frame = request_.is_conditional() ? micros : request_.write_timestamp();
             const auto written = oldest_timestamp(*piece.plan, piece.values, of_frame).value_or(of_frame);
             const bool fits = expiries.add(rows, is_applied ? std::optional(written) : std::nullopt, now);
-            if (rows.expires == 0 || (fits && !is_applied) || INJECT("proxy.lose_ttl_silently")) continue;
+            if (rows.expires == 0 || (fits && !is_applied)) continue;
             // Each new value is a write to the state. It is one step ahead, so that it covers the next INSERTs.
             constexpr std::int64_t kStep = 10;  // seconds
             auto& observations = *shard_.context().observations;

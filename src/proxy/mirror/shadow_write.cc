@@ -29,7 +29,7 @@ TtlChange default_ttl_change(const ClientRequest& request, ShardServices& shard)
         for (const auto& part : piece.plan->parts)
             found = std::max(found, shard.default_ttl_changes().of(shadow, part.keyspace, part.table));
     }
-    return INJECT("proxy.write_under_other_default_ttl") ? TtlChange::none : found;
+    return found;
 }
 
 /// Whether the primary is likely to refuse the statement. If it lacks a table, the shadow has the only copy of its
@@ -41,7 +41,7 @@ bool may_be_refused(const Plan& plan, const ShardServices& shard) {
             const auto is_there = [&](const PlanPart& part) {
                 return schema->table(part.keyspace, part.table) != nullptr;
             };
-            return !schema || std::ranges::all_of(plan.parts, is_there) || INJECT("proxy.shadow_without_table");
+            return !schema || std::ranges::all_of(plan.parts, is_there);
         });
     }
     return !*plan.has_tables_on_both || plan.follows_primary_until > Shard::here().now();
@@ -118,13 +118,13 @@ void ShadowWrite::begin() {
         mirroring = Mirroring::resync;
     // A backdated write takes the way of a list append: the shadow gets it, and then its rows are compared.
     request_.flags.is_backdated = is_backdated(request_, shard_);
-    const bool is_old = request_.flags.is_backdated && !INJECT("proxy.trust_old_timestamps");
+    const bool is_old = request_.flags.is_backdated;
     if (is_old || is_postdated(request_, Shard::here().clock())) [[unlikely]]
         mirroring = std::max(mirroring, Mirroring::once);
     shard_.stats().journal_demand += estimate_journal_size(request_, shard_.options().durability);
     if (mirroring == Mirroring::exact) [[likely]] {
         // No read shows the TTL of a row marker, so a resync could not take back an INSERT that the primary refuses.
-        const bool is_hidden = request_.traits.inserts_key_only && !INJECT("proxy.shadow_refused_marker");
+        const bool is_hidden = request_.traits.inserts_key_only;
         const bool is_doubtful = std::ranges::any_of(
             request_.pieces, [this](const Piece& piece) { return may_be_refused(*piece.plan, shard_); });
         state_.follows_primary = !is_authorized() || deletes_copied_rows() || is_hidden || is_doubtful;
@@ -146,10 +146,9 @@ bool ShadowWrite::is_authorized() const {
 bool ShadowWrite::deletes_copied_rows() const {
     // A crash must not leave this write on the source alone. sync::RowMarkers would take its copied rows for expired,
     // and so apply only a part of it to the target.
-    if (request_.traits.deletes_atomically && request_.phase == routing::Phase::target_primary)
-        return !INJECT("proxy.delete_on_source_first");
+    if (request_.traits.deletes_atomically && request_.phase == routing::Phase::target_primary) return true;
     // It would also apply a DELETE that the primary refuses. No resync could restore the TTL of the shadow's marker.
-    return deletes_beside_guesses(request_, shard_.context().observations) && !INJECT("proxy.shadow_refused_deletion");
+    return deletes_beside_guesses(request_, shard_.context().observations);
 }
 
 bool ShadowWrite::overwrites_lists_only() const {
@@ -255,7 +254,7 @@ bool ShadowWrite::is_deferred(routing::Side shadow) const {
 
 void ShadowWrite::send_ahead() {
     if (leg_.outcome() == LegOutcome::unused && adds_to_lists(request_, nullptr) && !request_.flags.is_backdated &&
-        is_authorized() && !deletes_copied_rows() && !INJECT("proxy.time_out_slow_appends"))
+        is_authorized() && !deletes_copied_rows())
         send();
 }
 

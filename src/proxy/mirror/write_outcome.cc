@@ -63,7 +63,7 @@ bool may_arrive_late(const ClientRequest& request, const WriteOutcome& outcome, 
     const bool is_unknown =
         outcome.shadow.outcome == LegOutcome::unknown || may_replay_to_both(request, outcome.primary);
     return may_change_late(request, outcome, is_stored_as_ranges) ||
-           (is_unknown && request.any_plan(&Plan::may_expire) && !INJECT("proxy.trust_late_ttl"));
+           (is_unknown && request.any_plan(&Plan::may_expire));
 }
 
 std::optional<cql::Consistency> first_read_level(const ClientRequest& request, LegOutcome primary) {

@@ -7,7 +7,6 @@
 #include <fmt/format.h>
 
 #include "base/assert.h"
-#include "base/inject.h"
 #include "cql/language/parser.h"
 #include "cql/language/rewrite.h"
 #include "proxy/client/usage_report.h"
@@ -124,7 +123,7 @@ void sample_write(ShardServices& shard, const ClientRequest& request, routing::S
 
 void report_inserted_rows(ShardServices& shard, const ClientRequest& request) {
     // The original marker may be later than such an INSERT. Its TTL then still ends the row, but on one cluster only.
-    if (request.flags.is_backdated && !INJECT("proxy.end_guess_by_old_insert")) return;
+    if (request.flags.is_backdated) return;
     for (const auto& piece : request.pieces) {
         for (const auto& part : piece.plan->parts) {
             const auto token = part.key_only ? token_of(part, piece.values, shard.scratch()) : std::nullopt;
@@ -136,7 +135,6 @@ void report_inserted_rows(ShardServices& shard, const ClientRequest& request) {
 }
 
 void note_cell_removals(ShardServices& shard, const ClientRequest& request) {
-    if (INJECT("proxy.forget_cell_removal")) return;
     const auto scopes = pending_scopes(request);
     for (const auto& piece : request.pieces) {
         for (const auto& part : piece.plan->parts) {

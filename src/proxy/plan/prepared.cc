@@ -5,7 +5,6 @@
 #include <boost/smart_ptr/make_local_shared.hpp>
 
 #include "cql/language/rewrite.h"
-#include "proxy/plan/plan_reuse.h"
 
 namespace penumbra::proxy {
 
@@ -73,7 +72,7 @@ const PreparedPtr& Statements::add(PreparedTextPtr text) {
 }
 
 const PlanPtr& Statements::plan_of(Prepared& prepared, const routing::RouterPtr& router) {
-    if (!prepared.plan || !is_reusable(*prepared.plan, router)) {
+    if (!prepared.plan || prepared.plan->router != router) {
         prepared.plan = make_plan(*prepared.text->statement, prepared.text->keyspace, router);
     }
     return prepared.plan;
@@ -81,7 +80,7 @@ const PlanPtr& Statements::plan_of(Prepared& prepared, const routing::RouterPtr&
 
 void Statements::keep_plans_of(const routing::RouterPtr& router) {
     known_.for_each([&router](const PreparedPtr& prepared) {
-        if (prepared->plan && !is_reusable(*prepared->plan, router)) prepared->plan.reset();
+        if (prepared->plan && prepared->plan->router != router) prepared->plan.reset();
     });
 }
 

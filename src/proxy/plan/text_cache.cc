@@ -1,14 +1,13 @@
 #include "proxy/plan/text_cache.h"
 
 #include "cql/language/parser.h"
-#include "proxy/plan/plan_reuse.h"
 
 namespace penumbra::proxy {
 
 PlanPtr TextCache::plan(std::string_view text, std::string_view keyspace, const routing::RouterPtr& router) {
     const KeyView key{text, keyspace};
     auto* known = plans_.find(key);
-    if (known && *known && is_reusable(**known, router)) return *known;
+    if (known && *known && (*known)->router == router) return *known;
 
     ++parsed_;
     auto plan = make_plan(cql::parse(text), keyspace, router);
@@ -29,7 +28,7 @@ PlanPtr TextCache::plan(std::string_view text, std::string_view keyspace, const 
 
 void TextCache::keep_plans_of(const routing::RouterPtr& router) {
     plans_.for_each([&router](PlanPtr& plan) {
-        if (plan && !is_reusable(*plan, router)) plan.reset();
+        if (plan && plan->router != router) plan.reset();
     });
 }
 

@@ -4,8 +4,8 @@
 #include <utility>
 #include <variant>
 
+#include "base/inject.h"
 #include "cql/protocol/response_peeks.h"
-#include "fleet/rules.h"
 #include "proxy/request/request_rules.h"
 #include "proxy/request/shared_route.h"
 #include "proxy/request/write_record.h"
@@ -24,8 +24,7 @@ FleetRoute route_in_fleet(ShardServices& shard, const ClientRequest& request, co
     if (!standing.is_awake(now)) return {To::next_proxy, "this proxy was paused for several seconds"};
     // The leader may know more about a table that a follower has closed.
     const bool is_closed = request.traits.needs_screening && !part.leads && !closed_rows_refusal(request).empty();
-    if (!is_closed &&
-        fleet::holds(fleet::Rule::scope_stands_still, !part.is_for_leader(request.phase, request.scopes))) {
+    if (!is_closed && (!part.is_for_leader(request.phase, request.scopes) || INJECT("fleet.scope_stands_still"))) {
         if (!part.leads && !request.client->is_forwarding() && may_be_below_stray(shard, request, now)) [[unlikely]]
             return {To::leader};
         // No phase follows target_only, so a proxy that is cut off still has the right route.

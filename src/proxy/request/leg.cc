@@ -6,9 +6,7 @@
 
 #include <fmt/format.h>
 
-#include "base/inject.h"
 #include "cql/protocol/response_peeks.h"
-#include "fleet/rules.h"
 #include "proxy/request/repeatable.h"
 #include "proxy/request/request_encoder.h"
 #include "proxy/request/request_rules.h"
@@ -39,7 +37,7 @@ void Leg::adopt(const LegResult& result) {
     state_.outcome = result.outcome;
     state_.ended_there = result.ended_there;
     state_.acceptance = result.acceptance;
-    if (result.sent_at != SteadyTime() && !INJECT("proxy.date_part_by_earlier_request")) sent_at_ = result.sent_at;
+    if (result.sent_at != SteadyTime()) sent_at_ = result.sent_at;
 }
 
 void Leg::send_next(const Endpoint* node) {
@@ -58,19 +56,16 @@ void Leg::send_next(const Endpoint* node) {
 
 void Leg::submit(const Endpoint* node) {
     // After a pause of this process, the next leader may have repaired the row. A counter would then count twice.
-    if (request_.flags.needs_lease && request_.is_write() && !shard_.fleet()->standing->leads() &&
-        !INJECT("proxy.write_without_lease")) [[unlikely]] {
+    if (request_.flags.needs_lease && request_.is_write() && !shard_.fleet()->standing->leads()) [[unlikely]] {
         const Error error(Errc::unavailable, "the fleet may have a new leader");
         return end(LegOutcome::refused, nullptr, &error);
     }
-    if (request_.flags.is_shared && request_.is_write() &&
-        !fleet::holds(fleet::Rule::share_holds, shard_.share().holds(lease_clock()))) [[unlikely]] {
+    if (request_.flags.is_shared && request_.is_write() && !shard_.share().holds(lease_clock())) [[unlikely]] {
         const Error error(Errc::unavailable, "this proxy has not heard from the leader of its fleet");
         return end(LegOutcome::refused, nullptr, &error);
     }
     // The client has got its timeout, and may have truncated or dropped a table since.
-    if (request_.subrequest && role_ == Role::primary && !request_.subrequest->deadline->is_armed() &&
-        !INJECT("proxy.send_after_timeout")) [[unlikely]] {
+    if (request_.subrequest && role_ == Role::primary && !request_.subrequest->deadline->is_armed()) [[unlikely]] {
         const Error error(Errc::unavailable, "the request timed out before this part was sent");
         return end(LegOutcome::refused, nullptr, &error);
     }
@@ -100,9 +95,8 @@ void Leg::on_slow() {
     if (!is_pending() || shard_.pool(side_).topology()->nodes.size() < 2) return;
     // A distant cluster is not slow, and neither is a large request.
     constexpr Nanos kPerByte(400);
-    const auto size = INJECT("proxy.repeat_large_write") ? 0 : std::ssize(request_.frame);
-    const auto patience =
-        shard_.options().speculate_after + 2 * shard_.context().cluster(side_).round_trip() + size * kPerByte;
+    const auto patience = shard_.options().speculate_after + 2 * shard_.context().cluster(side_).round_trip() +
+                          std::ssize(request_.frame) * kPerByte;
     if (Shard::here().now() - sent_at_ < patience) return;
     // This also makes the pool avoid the node, so every kind of request checks.
     const bool is_stalled = check_stall(patience);
@@ -280,8 +274,7 @@ void Leg::on_prepare_error(const PreparedPtr& statement, const cql::FrameView& f
         // The client prepares again and gets the server's reason, such as a dropped table. That would never end if
         // the other cluster answered its PREPARE.
         // New routes may have dropped the statement's plan.
-        const auto plan =
-            INJECT("proxy.use_dropped_plan") ? statement->plan : Statements::plan_of(*statement, shard_.router());
+        const auto plan = Statements::plan_of(*statement, shard_.router());
         if (side_ == routing::primary_of(preparing_phase(*plan, shard_)))
             return end_stale(statement, "the statement can no longer be prepared");
     }
@@ -320,7 +313,7 @@ void Leg::end(LegOutcome how, const cql::FrameView* frame, const Error* error) {
 }
 
 void Leg::note_failure(LegOutcome how) {
-    if (how == LegOutcome::unknown && request_.is_write() && !INJECT("proxy.forget_first_attempt"))
+    if (how == LegOutcome::unknown && request_.is_write())
         state_.doubt = std::max(state_.doubt, state_.ended_there ? Doubt::applied : Doubt::under_way);
 }
 

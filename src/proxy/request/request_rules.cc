@@ -125,8 +125,7 @@ routing::Phase preparing_phase(const Plan& plan, const ShardServices& shard) {
                });
     };
     // A cluster that has a stand-in may be up, and serve a table that the stand-in lacks.
-    const bool is_needed =
-        !is_down && has_tables(side) && !has_tables(routing::other(side)) && !INJECT("proxy.prepare_without_table");
+    const bool is_needed = !is_down && has_tables(side) && !has_tables(routing::other(side));
     const bool is_replaced =
         side == routing::primary_of(router.default_phase()) && side != router.metadata_side() && !is_needed;
     // The statement may name a table that only the other cluster has and serves.

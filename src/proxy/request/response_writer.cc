@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "base/assert.h"
+#include "base/inject.h"
 #include "cql/protocol/response_peeks.h"
 #include "fleet/rules.h"
 #include "proxy/client/backend_reply.h"
@@ -208,7 +209,7 @@ bool ResponseWriter::fail_without_lease() {
 }
 
 bool ResponseWriter::is_too_old() const {
-    return request_.is_write() && !fleet::holds(fleet::Rule::request_is_young, age() < fleet::kRequestLife);
+    return request_.is_write() && age() >= fleet::kRequestLife && !INJECT("fleet.request_is_young");
 }
 
 void ResponseWriter::count_error(const cql::FrameView& frame) const {

@@ -4,8 +4,6 @@
 
 #include <boost/container_hash/hash.hpp>
 
-#include "base/inject.h"
-#include "fleet/rules.h"
 #include "proxy/request/request_reports.h"
 #include "proxy/request/request_rules.h"
 
@@ -77,8 +75,7 @@ bool has_write_share(ShardServices& shard, const ClientRequest& request) {
 
 bool may_write_shared(ShardServices& shard, const ClientRequest& request) {
     const auto shadow = routing::other(routing::primary_of(request.phase));
-    return is_plain(shard, request) && is_reachable(shard, shadow) &&
-           fleet::holds(fleet::Rule::shared_write_is_recent, is_recent(shard, request)) &&
+    return is_plain(shard, request) && is_reachable(shard, shadow) && is_recent(shard, request) &&
            shard.breaker(shadow).would_allow(Shard::here().now()) && has_write_share(shard, request);
 }
 
@@ -86,8 +83,8 @@ bool may_write_shared(ShardServices& shard, const ClientRequest& request) {
 
 bool may_serve_shared(ShardServices& shard, const ClientRequest& request, SteadyTime lease_now) {
     const auto& share = shard.share();
-    if (!fleet::holds(fleet::Rule::share_holds, share.holds(lease_now)) || request.flags.needs_leader ||
-        request.scopes.size() != 1 || !routing::is_shadowed(request.phase))
+    if (!share.holds(lease_now) || request.flags.needs_leader || request.scopes.size() != 1 ||
+        !routing::is_shadowed(request.phase))
         return false;
     // The record has no phase for the default scope.
     const auto scope = request.scopes.front();
@@ -108,7 +105,7 @@ bool may_be_below_stray(ShardServices& shard, const ClientRequest& request, Stea
         return false;
     return std::ranges::any_of(request.pieces, [&](const Piece& piece) {
         const auto oldest = oldest_timestamp(*piece.plan, piece.values, request.parameters.timestamp);
-        return oldest > earliest && oldest <= latest && !INJECT("proxy.follower_writes_below_stray");
+        return oldest > earliest && oldest <= latest;
     });
 }
 

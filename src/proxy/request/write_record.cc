@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/inject.h"
-
 namespace penumbra::proxy {
 
 namespace {
@@ -41,7 +39,7 @@ void for_each_partition(ShardServices& shard, const ClientRequest& request, Visi
 }  // namespace
 
 bool may_write_tables(ShardServices& shard, const ClientRequest& request) {
-    if (!is_recorded(shard, request) || INJECT("proxy.write_unannounced_table")) return true;
+    if (!is_recorded(shard, request)) return true;
     bool may_write = true;
     for_each_table(request, [&](sync::TableKey table, const PlanPart*, const Piece&) {
         const auto id = sync::AnnouncedTables::id_of_open(table);

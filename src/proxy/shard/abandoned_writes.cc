@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "base/inject.h"
 #include "cluster/clients.h"
 #include "proxy/shard/proxy_context.h"
 
@@ -39,7 +38,6 @@ Task<bool> AbandonedWrites::await_all(routing::Side side, cluster::Cluster* clus
     constexpr Nanos kBacklogTime = Millis(250);
     // A node that this proxy never reaches again must not prevent every TRUNCATE.
     constexpr Nanos kLongestFreeze = Seconds(600);
-    if (INJECT("proxy.forget_abandoned_writes")) co_return true;
     const bool are_answered = co_await await_responses(side, by);
     if (!are_answered) co_return false;
     decltype(OfCluster::lost) lost;

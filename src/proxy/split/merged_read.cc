@@ -75,8 +75,7 @@ bool has_rows_in_step(const SplitRequest& request, routing::ScopeId scope, Side 
     const auto& context = request.shard.context();
     // The index knows an entry only when its request has ended.
     return context.journal->first_under_way(sync::write_stream(side), scope.value()) >= first_later &&
-           !context.follow_ups->rows().has_pending(side, scope, rows_read_by(request), started) &&
-           !INJECT("proxy.read_awaits_other_tables");
+           !context.follow_ups->rows().has_pending(side, scope, rows_read_by(request), started);
 }
 
 std::string read_refusal(const SplitRequest& request, std::string_view why) {
@@ -105,7 +104,7 @@ Task<bool> catches_up(SplitRequest* request, Side side) {
     if (INJECT("proxy.read_unproven_shadow")) co_return true;
     const auto routes = read_routes(*request);
     const auto is_awaited = [request](const routing::Route& route) {
-        return request->shard.gate(route.scope).is_draining() && !INJECT("proxy.read_blocks_resync");
+        return request->shard.gate(route.scope).is_draining();
     };
     std::vector<const Notifier*> notifiers{&request->shard.context().journal->changed()};
     for (const auto& route : routes) notifiers.push_back(&request->shard.gate(route.scope).draining_began());
@@ -138,8 +137,7 @@ Task<bool> catches_up(SplitRequest* request, Side side) {
 /// then show a later write without that one.
 bool may_have_skipped_write(const SplitRequest& request, Side side, SteadyTime sent_at) {
     const auto& clock = Shard::here().clock();
-    if (clock.now() - sent_at < request.shard.options().shadow_timeout || INJECT("proxy.trust_slow_shadow_read"))
-        return false;
+    if (clock.now() - sent_at < request.shard.options().shadow_timeout) return false;
     auto& pending = request.shard.context().follow_ups->rows();
     return std::ranges::any_of(read_routes(request), [&](const routing::Route& route) {
         return routing::primary_of(route.phase) != side &&
@@ -150,7 +148,7 @@ bool may_have_skipped_write(const SplitRequest& request, Side side, SteadyTime s
 /// `side` may not be the authority of all the rows. The other cluster then has to allow the read too.
 Task<SplitResponse> read_one_cluster(SplitRequest* request, Side side) {
     const auto is_elsewhere = [side](const routing::Route& route) { return routing::primary_of(route.phase) != side; };
-    if (std::ranges::any_of(read_routes(*request), is_elsewhere) && !INJECT("proxy.read_unchecked_shadow")) {
+    if (std::ranges::any_of(read_routes(*request), is_elsewhere)) {
         auto refusal = co_await refusal_to_read(request, read_table(*request), routing::other(side));
         if (refusal) co_return SplitResponse{std::move(*refusal)};
     }

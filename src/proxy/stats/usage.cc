@@ -6,7 +6,6 @@
 #include <string_view>
 
 #include "base/capacities.h"
-#include "base/inject.h"
 #include "base/utf8.h"
 #include "cql/language/parser.h"
 
@@ -80,7 +79,6 @@ void Usage::drop_largest_table() {
 
 void Usage::add_gap(UsageGap gap) {
     constexpr std::size_t kMaxGaps = 16'384;
-    if (INJECT("proxy.forget_usage_silently")) return;
     if (gaps_.size() >= kMaxGaps && !gaps_.contains({gap.kind, gap.table})) gap.table = {};
     auto& entry = gaps_[{gap.kind, std::move(gap.table)}];
     touch(entry, gap.seen_at);
@@ -146,7 +144,6 @@ void Usage::add_incident(Incident incident) {
     if (is_full() && !incidents_.contains(incident.key()) && (!sweep(incident.seen_at) || is_full())) {
         if (incident.kind == Incident::Kind::clock) return;
         count_exceeded(Capacity::incidents);
-        if (INJECT("proxy.forget_incident_silently")) return;
         return add_gap({UsageGap::Kind::statements, std::move(incident.table), incident.seen_at});
     }
     auto& entry = incidents_[incident.key()];
@@ -160,7 +157,6 @@ void Usage::add_login(std::uint64_t id, const std::string& user, const Logins& l
     const std::lock_guard lock(mutex_);
     if (is_full() && !logins_.contains({user, id}) && (!sweep(now) || is_full())) {
         count_exceeded(Capacity::users);
-        if (INJECT("proxy.forget_user_silently")) return;
         return add_gap({UsageGap::Kind::passwords, {}, now});
     }
     auto& entry = logins_[{user, id}];
@@ -190,7 +186,6 @@ void Usage::add_permission(const std::string& user, const UsedPermission& permis
     const bool is_new = table == tables_.end() || !table->second.permissions.contains(key);
     if (is_new && is_full() && (!sweep(now) || is_full())) {
         count_exceeded(Capacity::user_permissions);
-        if (INJECT("proxy.forget_permission_silently")) return;
         return add_gap({UsageGap::Kind::permissions, permission.table, now});
     }
     if (is_new) ++permission_count_;

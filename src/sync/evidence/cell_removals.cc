@@ -1,7 +1,5 @@
 #include "sync/evidence/cell_removals.h"
 
-#include "base/inject.h"
-
 namespace penumbra::sync {
 
 void CellRemovals::add_row(routing::ScopeId scope, const TableName& table, RowKey row, std::int64_t due,
@@ -12,7 +10,7 @@ void CellRemovals::add_row(routing::ScopeId scope, const TableName& table, RowKe
     const bool is_known = found != tables_.end() && found->second.rows.contains(row);
     if (!is_known && size_ >= (due > now + kSoon ? max_rows_ / 2 : max_rows_)) {
         count_exceeded(Capacity::cell_removals);
-        if (!INJECT("sync.forget_left_out_removals")) schedule_scan(table, due);
+        schedule_scan(table, due);
         return;
     }
     auto& own = found != tables_.end() ? found->second : tables_[{scope, table}];

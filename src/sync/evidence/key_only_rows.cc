@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <tuple>
 
-#include "base/inject.h"
-
 namespace penumbra::sync {
 
 bool KeyOnlyRows::KeyOrder::operator()(const RowKey& one, const RowKey& other) const {
@@ -50,7 +48,7 @@ std::vector<RowKey> KeyOnlyRows::add(routing::ScopeId scope, const TableShape& s
     std::vector<RowKey> left_out;
     for (auto& key : keys) {
         // An INSERT before this guess ends only the previous one, which may be on the other cluster.
-        if (guess && take_inserted(shape, key) && !INJECT("sync.keep_ended_guess")) size_ -= rows.keys.erase(key);
+        if (guess && take_inserted(shape, key)) size_ -= rows.keys.erase(key);
         if (size_ >= max_keys_ && !rows.keys.contains(key)) {
             count_exceeded(Capacity::key_only_rows);
             left_out.push_back(std::move(key));
@@ -60,7 +58,7 @@ std::vector<RowKey> KeyOnlyRows::add(routing::ScopeId scope, const TableShape& s
         size_ += is_new ? 1 : 0;
         if (guess && (!entry->second || guess->timestamp > 0)) entry->second = guess;
     }
-    if (!left_out.empty() && !INJECT("sync.forget_left_out_keys")) rows.set_unlisted(now);
+    if (!left_out.empty()) rows.set_unlisted(now);
     changed_.notify();
     return left_out;
 }

@@ -3,7 +3,6 @@
 #include <system_error>
 
 #include "base/bytes.h"
-#include "base/inject.h"
 #include "storage/file_system.h"
 #include "storage/whole_file.h"
 
@@ -65,8 +64,7 @@ void read_left_memory(const storage::WriteMemory& memory, LastWrites& last) {
     if (contents.pending_forgotten_until >= pending_since) return;
     std::erase_if(contents.writes, [pending_since](const RecordedWrite& write) {
         using enum RecordedWrite::State;
-        return write.state == ended || (write.state == pending && write.at < pending_since) ||
-               INJECT("sync.forget_open_writes");
+        return write.state == ended || (write.state == pending && write.at < pending_since);
     });
     last.unfinished = std::move(contents.writes);
 }

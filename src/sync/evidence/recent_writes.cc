@@ -6,7 +6,6 @@
 
 #include "base/assert.h"
 #include "base/capacities.h"
-#include "base/inject.h"
 #include "cql/types/token.h"
 
 namespace penumbra::sync {
@@ -78,7 +77,6 @@ storage::WriteRing& RecentWrites::add_shard() {
 }
 
 void RecentWrites::note(routing::ScopeId scope, std::span<const WrittenRow> rows, std::uint8_t sides) {
-    if (INJECT("sync.forget_background_writes")) return;
     const auto at = now();
     const std::lock_guard lock(background_);
     RecordedWrite last;

@@ -8,7 +8,6 @@
 #include <vector>
 
 #include "base/capacities.h"
-#include "base/inject.h"
 
 namespace penumbra::sync {
 
@@ -37,7 +36,6 @@ std::int64_t number_in(const Observation& observation) {
 }  // namespace
 
 void TimestampFloors::recall(std::int64_t now) {
-    if (INJECT("sync.forget_timestamps")) return;
     for (const auto& [observation, at] : observations_->of_table(Observation::Kind::clock_lead, {}, {})) {
         if (at / kPeriod + 1 >= now / kPeriod) lead_.raise(std::min(number_in(observation) * kSecond, kMostSkew), now);
     }
@@ -111,7 +109,7 @@ std::int64_t TimestampFloors::RecentMaximum::get(std::int64_t now) const {
 
 Micros TimestampFloors::switch_delay(routing::Side side, std::int64_t shadow_since, std::int64_t now) const {
     const auto lag = lag_.get(now);
-    if (lag == 0 || INJECT("sync.switch_before_slow_clock")) return Micros(0);
+    if (lag == 0) return Micros(0);
     return Micros(std::max(std::min(on(side).latest.get(now) + lag, shadow_since + kMostSkew), now) - now);
 }
 
@@ -148,7 +146,7 @@ void TimestampFloors::add_stray(routing::Side side, cql::Token token, std::int64
 }
 
 void TimestampFloors::pass_stray(routing::Side from, cql::Token token, std::int64_t timestamp, std::int64_t now) {
-    if (!has_strays(from, now) || INJECT("sync.copy_without_stray")) return;
+    if (!has_strays(from, now)) return;
     const auto stray = std::min(timestamp, std::max(on(from).of_all.get(now), on(from).slots.of(token, now)));
     if (stray > now - kMostSkew) add_stray(routing::other(from), token, stray, now);
 }

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "base/capacities.h"
-#include "base/inject.h"
 
 namespace penumbra::sync {
 
@@ -18,7 +17,6 @@ std::size_t slot_of(cql::Token token) {
 }
 
 std::uint64_t fingerprint_of(cql::Token token) {
-    if (INJECT("sync.share_timestamp_slot")) return 0;
     return (static_cast<std::uint64_t>(token.value()) / TimestampSlots::kSlots) & kFingerprintMask;
 }
 
@@ -49,7 +47,7 @@ void TimestampSlots::lift(cql::Token token, std::int64_t timestamp, std::int64_t
         const auto known = timestamp_in(before, now);
         // This comes before the exchange, and of() reads in the opposite order. So no reader misses the value.
         if ((before & kFingerprintMask) != fingerprint) {
-            if (!INJECT("sync.forget_displaced_timestamp")) slot.displaced.lift(known, now);
+            slot.displaced.lift(known, now);
         } else if (known >= timestamp) {
             return;
         }

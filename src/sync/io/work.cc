@@ -20,7 +20,6 @@ Work::Work(Pair p, WorkOptions o, StopSignal& s)
 }
 
 void Work::raise_floor(const RowKey& key, std::int64_t timestamp) const {
-    if (INJECT("sync.forget_floor")) return;
     auto& floors = *options.evidence.floors;
     const auto now = wall_micros();
     floors.raise(key.token, std::max(timestamp, now + floors.lead(now)), now);
@@ -28,7 +27,7 @@ void Work::raise_floor(const RowKey& key, std::int64_t timestamp) const {
 
 void Work::note_guess(const RowKey& key, std::int64_t timestamp) const {
     const auto now = wall_micros();
-    if (timestamp > now - TimestampFloors::kMostSkew && !INJECT("sync.guess_without_stray"))
+    if (timestamp > now - TimestampFloors::kMostSkew)
         options.evidence.floors->add_stray(routing::other(pair.primary), key.token, timestamp, now);
 }
 
@@ -126,7 +125,7 @@ Task<void> Work::owed_paid(std::vector<OwedResync> rows) {
         return options.has_unsent && holds_back(row) ? options.has_unsent(row, mark) : options.has_pending(row, mark);
     };
     const auto is_unsent = [&](const OwedResync& row) { return options.has_unsent(row, mark); };
-    const bool awaits_statements = is_job() && options.has_unsent && !INJECT("sync.report_unsent_write");
+    const bool awaits_statements = is_job() && options.has_unsent;
     WaitNote::Wait wait(options.note);
     for (std::int64_t reached = 0; !stop.requested();) {
         const auto seen = options.replayed->version();

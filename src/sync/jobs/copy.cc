@@ -5,7 +5,6 @@
 
 #include <fmt/format.h>
 
-#include "base/inject.h"
 #include "sync/reconcile/compare.h"
 #include "sync/reconcile/element_expiry.h"
 #include "sync/reconcile/future_cells.h"
@@ -21,7 +20,7 @@ namespace {
 /// Rows with lists or counters go into `wholes`, and those columns are not written here.
 Task<Status> write_rows(Work* work, ShapePtr shape, std::vector<RowItem> rows, std::vector<RowItem>* wholes) {
     RowMarkers markers(*work);
-    if (work->options.has_gaps && work->options.has_gaps() && !INJECT("sync.copy_over_gaps")) {
+    if (work->options.has_gaps && work->options.has_gaps()) {
         AWAIT_OK(markers.fill_gaps(shape, &rows));
     }
     auto writes = std::make_shared<std::vector<KeyedWrite>>();
@@ -36,9 +35,6 @@ Task<Status> write_rows(Work* work, ShapePtr shape, std::vector<RowItem> rows, s
         if (row.image == RowImage{}) {
             bare.push_back(std::move(row.key));
             continue;
-        }
-        if (INJECT("sync.copy_loses_ttl")) {
-            for (auto& cell : row.image.cells) cell.expires = 0;
         }
         const auto add = [&](Write write, bool is_last) {
             is_last &= row.image.wholes.empty();

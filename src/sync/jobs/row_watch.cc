@@ -7,7 +7,6 @@
 #include <set>
 #include <utility>
 
-#include "base/inject.h"
 #include "sync/rows/schema_check.h"
 
 namespace penumbra::sync {
@@ -54,7 +53,7 @@ void RowWatch::inherit(routing::ScopeId id, const ReplayScope& scope, const cql:
     const auto& evidence = options_.evidence;
     const bool is_recorded = scope.shadow_since >= recording_since_;
     // The last check of an earlier process may be long ago, so the first obstacle counts at once.
-    const auto checked_at = updated_at_ - (INJECT("sync.trust_earlier_check") ? 0 : KeyOnlyRows::kPassingMicros);
+    const auto checked_at = updated_at_ - KeyOnlyRows::kPassingMicros;
     for (const auto* table : tables_in_scope(schema, scope.scope, scope.tenant_column)) {
         if (!has_row_markers(*table)) continue;
         if (!is_recorded ||
@@ -62,8 +61,7 @@ void RowWatch::inherit(routing::ScopeId id, const ReplayScope& scope, const cql:
             evidence.key_only_rows->set_unlisted(id, {table->keyspace, table->name}, checked_at);
         // The scan has to follow the removals in the journal of a former leader.
         if (scope.is_shadowed &&
-            evidence.observations->contains({Observation::Kind::cell_removal, table->keyspace, table->name}) &&
-            !INJECT("sync.forget_removals_at_restart"))
+            evidence.observations->contains({Observation::Kind::cell_removal, table->keyspace, table->name}))
             evidence.cell_removals->add_scan({table->keyspace, table->name}, updated_at_ / 1'000'000);
     }
 }
@@ -87,7 +85,7 @@ void RowWatch::note_dropped_columns(routing::Side side, const cql::Schema& schem
         if (id != routing::kDefaultScope) copied_since = std::min(copied_since, scope.shadow_since);
     }
     for (const auto* table : tables_in_scope(schema, {}, "")) {
-        if (table->dropped.empty() || !has_row_markers(*table) || INJECT("sync.forget_dropped_cells")) continue;
+        if (table->dropped.empty() || !has_row_markers(*table)) continue;
         const auto latest = std::ranges::max(table->dropped | std::views::values);
         const Checkpoint::TableName name{table->keyspace, table->name};
         if (latest < copied_since / 1000 ||
@@ -114,8 +112,7 @@ void RowWatch::update_scopes(const cql::Schema& schema) {
     }
     const auto is_obsolete = [&](routing::ScopeId id, const Checkpoint::TableName& name) {
         // RowWatch keeps the records of a waiting scope. They have the time of its last check.
-        const auto& kept = INJECT("sync.restart_overdue_time") ? scopes_ : all;
-        return !kept.contains(id) || edited.contains(id) || !kept.at(id).scope.covers_table(name.first, name.second) ||
+        return !all.contains(id) || edited.contains(id) || !all.at(id).scope.covers_table(name.first, name.second) ||
                schema.table(name.first, name.second) == nullptr;
     };
     options_.evidence.key_only_rows->forget_if(is_obsolete);
@@ -125,7 +122,7 @@ void RowWatch::update_scopes(const cql::Schema& schema) {
     for (const auto& one : all) {
         const auto& [id, scope] = one;
         const bool is_older = !before.contains(id) && scope.shadow_since < updated_before;
-        const bool has_copies = scope.is_shadowed || (waits(one) && !INJECT("sync.unlist_after_former_leader"));
+        const bool has_copies = scope.is_shadowed || waits(one);
         if (has_copies && (is_older || edited.contains(id))) inherit(id, scope, schema);
     }
     std::erase_if(tables_,

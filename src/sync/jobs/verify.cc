@@ -7,7 +7,6 @@
 #include <fmt/format.h>
 
 #include "base/capacities.h"
-#include "base/inject.h"
 #include "sync/pending/item.h"
 #include "sync/reconcile/compare.h"
 #include "sync/rows/schema_check.h"
@@ -124,8 +123,7 @@ Task<Status> Verify::examine(SplitRun* run, std::vector<RowKey> keys, bool* is_b
             if (treatment <= Treatment::add) shows_loss_ = true;
         }
         // A key-only row that seems to have expired may be a write that the primary has lost.
-        if (is_suspect && run->work.report.markers_left > left_before && !INJECT("sync.take_lost_row_for_expired"))
-            note(undecided_, table, tokens);
+        if (is_suspect && run->work.report.markers_left > left_before) note(undecided_, table, tokens);
         CO_TRY(std::move(examined));
     }
     co_return ok();
@@ -201,7 +199,7 @@ Task<Result<Report>> Verify::run(StopSignal& stop) {
         std::max<Micros>(Seconds(work.report.ignored_until), Micros(options_.interrupted_at) + kExpiryTolerance);
     if (const auto left = ignored_until - Micros(work.wall_micros()); left > Micros(0)) {
         co_await sleep(std::min<Nanos>(left, kExpiryTolerance), &stop);
-        if (stop.requested() && !INJECT("sync.prove_before_expiry")) co_return fail(Errc::cancelled, "stopped");
+        if (stop.requested()) co_return fail(Errc::cancelled, "stopped");
     }
     co_return std::move(work.report);
 }

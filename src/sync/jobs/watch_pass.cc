@@ -6,7 +6,6 @@
 
 #include <fmt/format.h>
 
-#include "base/inject.h"
 #include "base/log.h"
 #include "sync/reconcile/row_comparer.h"
 #include "sync/scan/scan.h"
@@ -31,8 +30,7 @@ bool loses_cells(const Evidence& evidence, const Checkpoint::TableName& name) {
 bool may_have_crashed_write(const WatchedScopes& scopes, routing::ScopeId id, const TableShape& shape,
                             const RowKey& key) {
     const auto scope = scopes.find(id);
-    if (scope == scopes.end() || scope->second.crashed_at == 0 || INJECT("sync.take_crashed_delete_for_ttl"))
-        return false;
+    if (scope == scopes.end() || scope->second.crashed_at == 0) return false;
     const auto has_row = [&](const Extent& doubt) { return doubt.contains(keyspace_and_table(shape), key.token); };
     return std::ranges::any_of(scope->second.doubts, has_row);
 }
@@ -133,7 +131,6 @@ void WatchPass::enlist(routing::ScopeId id, const ReplayScope& scope, const cql:
 
 Task<bool> WatchPass::await_pending(StopSignal* stop) {
     constexpr Nanos kPatience = Seconds(15);  // longer than the resync of a counter
-    if (INJECT("sync.scan_before_removal")) co_return true;
     const auto by = Deadline::in(Shard::here().clock(), kPatience);
     for (const auto& [id, result] : checks_) {
         const auto scope = scopes_.find(id);
@@ -273,7 +270,7 @@ Task<Status> WatchPass::read_removed(ShapePtr shape, Work* work, routing::Side o
         const auto row = resync_of(*shape, key);
         const bool is_open = (options.has_pending && options.has_pending(row, INT64_MAX)) ||
                              (options.has_follow_up && options.has_follow_up(row));
-        if (!is_open || INJECT("sync.read_before_removal")) return false;
+        if (!is_open) return false;
         read_later(key);
         return true;
     });
@@ -390,7 +387,7 @@ Task<Status> WatchPass::run_batch(Step step, ShapePtr shape, routing::ScopeId id
         options.budgets.push_back(options_.scanner->budget());
         options.writes_in_flight = kKeysPerBatch;
         options_.ask_journal(id, routing::other(scope.primary), options);
-        if (options.has_pending && !INJECT("sync.watch_former_shadow")) {
+        if (options.has_pending) {
             WorkOptions reversed;
             options_.ask_journal(id, scope.primary, reversed);
             options.has_pending = either(std::move(options.has_pending), std::move(reversed.has_pending));
@@ -413,7 +410,7 @@ Task<Status> WatchPass::check(ShapePtr shape, Work* work, routing::Side on, std:
     const auto id = work->pair.scope_id;
 
     // A retry may end the rejection while these rows are read.
-    const bool had_rejected = has_rejected(id, on) && !INJECT("sync.take_retried_delete_for_expiry");
+    const bool had_rejected = has_rejected(id, on);
     co_await original->reserve(keys.size());
     auto reading = read_neighbours(shape, original, keys, std::nullopt, &density_);
     auto read = co_await std::move(reading);
@@ -457,7 +454,7 @@ Task<Status> WatchPass::take_ends(ShapePtr shape, Work* work, routing::Side on, 
     auto& observations = *options_.evidence.observations;
     const auto is_guess = [&](const RowKey& key) { return record.guess_of(id, *shape, key).has_value(); };
     const auto may_have_lost_delete = [&](const RowKey& key) {
-        return on != work->pair.primary && !INJECT("sync.take_lost_delete_for_ttl") &&
+        return on != work->pair.primary &&
                options_.evidence.losses->may_have_lost(on, id, keyspace_and_table(*shape), key.token);
     };
     // A DELETE that timed out, was rejected or was in flight at a crash may have reached only one cluster.

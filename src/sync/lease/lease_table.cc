@@ -4,7 +4,6 @@
 #include <random>
 #include <utility>
 
-#include "base/inject.h"
 #include "sync/evidence/recent_writes.h"
 #include "sync/reconcile/element_expiry.h"
 
@@ -188,7 +187,7 @@ LeaseOrder LeaseTable::next_order(Member& member) {
         set_pace(*lease, entry);
         if (member.jobs.insert(lease->job).second) order.new_jobs.push_back(job_of(lease->job, request));
         if (!std::exchange(lease->is_offered, true)) entry.split = split_of(lease->job, request);
-        if (request.reads == Reads::primary && !INJECT("sync.lease_without_lock"))
+        if (request.reads == Reads::primary)
             lease->locks.emplace_back(order.round,
                                       request.work->lock_range(*request.split->shape, request.split->range));
     }
@@ -266,8 +265,6 @@ void LeaseTable::take_progress(Lease& lease, const LeaseReport::Lease& told) {
 }
 
 void LeaseTable::lose(Member& member, Lease& lease) {
-    if (INJECT("sync.lost_range_counts_as_done"))
-        return end(member, lease, {.state = Lessor::Result::State::done, .page_rows = lease.request.page_rows});
     if (!lease.locks.empty()) {
         const auto& pair = lease.request.work->pair;
         const auto& split = *lease.request.split;

@@ -4,7 +4,6 @@
 #include <atomic>
 
 #include "base/clock.h"
-#include "base/inject.h"
 #include "runtime/async.h"
 #include "sync/pending/item.h"
 #include "sync/pending/payload.h"
@@ -35,7 +34,7 @@ journal::Tags tags_of_effect(const Effect& effect) {
 Result<journal::Tags> read_tags(BytesView whole) {
     // A switch requires the other follow-ups in memory, so these spill as a class of their own.
     TRY(const auto terms, FollowUpTerms::decode(whole));
-    if (terms && terms->is_unawaited && !INJECT("sync.spill_follow_ups_together")) return journal::Tags{0};
+    if (terms && terms->is_unawaited) return journal::Tags{0};
     const auto payload = split_head(whole).rest;
     Reader in(payload);
     TRY(const auto kind, in.u8());

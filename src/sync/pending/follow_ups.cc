@@ -23,14 +23,12 @@ std::optional<FollowUpTerms> FollowUps::expiry_terms(routing::Side shadow, routi
         return std::nullopt;
     }
     const auto stream = follow_up_stream(shadow);
-    const auto most =
-        INJECT("sync.fill_follow_ups_with_ttls") ? SIZE_MAX : std::max<std::size_t>(capacities().follow_ups / 4, 1);
+    const auto most = std::max<std::size_t>(capacities().follow_ups / 4, 1);
     auto once = terms();
     once.give_up_at = once.not_before;
     // Past their part of the memory, they may spill, and nothing waits for them.
     once.is_unawaited = journal_.owed_of(stream, scope.value()).entries >= most ||
                         journal_.offered_since(stream, UINT64_MAX).released >= most;
-    if (once.is_unawaited && INJECT("sync.drop_expiry_past_capacity")) return std::nullopt;
     return once;
 }
 
@@ -98,7 +96,7 @@ std::optional<Nanos> FollowUps::uncertain_for(routing::ScopeId scope) {
 
 /// A resync before the batch would undo the shadow's part, at timestamps that the batch cannot beat.
 FollowUps::Batch FollowUps::batch_before(routing::Side shadow, const Item& follow_up) {
-    if (follow_up.scope() == routing::kDefaultScope || INJECT("sync.resync_before_batch")) return Batch::none;
+    if (follow_up.scope() == routing::kDefaultScope) return Batch::none;
     const auto now = Shard::here().clock().wall_micros();
     const auto is_waiting = [&](const Item& batch) {
         return batch.has_list_elements && Micros(now - batch.entry.appended_at) < window_;
@@ -108,9 +106,8 @@ FollowUps::Batch FollowUps::batch_before(routing::Side shadow, const Item& follo
     // resync of a late list write overwrites that list, and would hide the batch's elements too.
     const bool follows_source =
         shadow == routing::Side::target && !rows_.late_list_write(shadow, follow_up.scope(), row);
-    const bool is_harmless = (follows_source || follow_up.terms.is_confirmed) &&
-                             side_of_stream(follow_up.entry.stream) == shadow &&
-                             !INJECT("sync.switch_awaits_list_batches");
+    const bool is_harmless =
+        (follows_source || follow_up.terms.is_confirmed) && side_of_stream(follow_up.entry.stream) == shadow;
     if (!is_harmless && rows_.has_batch(row, is_waiting)) return Batch::waiting;
     return rows_.has_batch(row, std::not_fn(is_waiting)) ? Batch::running : Batch::none;
 }
@@ -121,7 +118,7 @@ std::optional<Nanos> FollowUps::delays_switch_for(routing::ScopeId scope) {
     std::optional<Nanos> longest;
     for (const auto side : routing::kSides) {
         const auto open = rows_.follow_ups(side, scope);
-        if (open.has_spilled && !INJECT("sync.overlook_spilled_follow_ups")) return window_;
+        if (open.has_spilled) return window_;
         for (const auto& item : open.known) {
             if (item.terms.is_unawaited) continue;
             // A range takes too long for a hold. A write that the primary has refused must not reach the next one.
@@ -168,8 +165,7 @@ std::set<Rows> FollowUps::late_rows(routing::Side shadow, routing::ScopeId scope
 
 Task<Status> FollowUps::resync_now(routing::Side shadow, routing::ScopeId scope, std::set<Rows> late) {
     for (const auto side : routing::kSides) {
-        if (journal_.spilled(follow_up_stream(side), scope.value()).tagged &&
-            !INJECT("sync.overlook_spilled_follow_ups"))
+        if (journal_.spilled(follow_up_stream(side), scope.value()).tagged)
             co_return fail(Errc::overloaded, "too many writes have timed out");
     }
     std::vector<Task<Result<journal::EntryId>>> appends;
@@ -192,7 +188,6 @@ void FollowUps::expect_unshadowed() {
         if (until <= unshadowed_until_ || is_stopped_) return;
         unshadowed_until_ = until + period;
     }
-    if (INJECT("sync.forget_unshadowed_timeout")) return;
     append(routing::Side::target, kUnshadowed, terms(period), Rows());
 }
 

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "base/inject.h"
 #include "journal/crc32c.h"
 #include "sync/pending/payload.h"
 
@@ -45,7 +44,6 @@ Headed split_head(BytesView payload) {
 }
 
 Drift Footprint::narrow(Drift drift, ColumnSet columns, std::int64_t wall_micros) const {
-    if (INJECT("sync.explain_loss_by_any_write")) return drift;
     if ((written & columns) == 0) return std::min(drift, Drift::form);
     if (drift == Drift::either_behind && may_be_on_shadow) return drift;
     const bool removes = (removed & columns) != 0 || (expires_at && *expires_at <= wall_micros);

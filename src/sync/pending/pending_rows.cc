@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "base/inject.h"
 #include "runtime/shard.h"
 
 namespace penumbra::sync {
@@ -20,7 +19,7 @@ Drift drift_of_item(const Item& item) {
     if (item.is_range() || item.has(tag::kReversed) || item.kind == Item::Kind::batch) return Drift::either_behind;
     // The write has its own entry until the shadow has it. Its follow-up stays much longer, and must not explain a
     // loss.
-    if (item.terms.is_confirmed && !INJECT("sync.explain_loss_by_follow_up")) return Drift::form;
+    if (item.terms.is_confirmed) return Drift::form;
     if (item.is_unacknowledged) {
         // The shadow gets a conditional write only after the primary has confirmed it.
         const bool is_conditional =
@@ -107,8 +106,7 @@ bool PendingRows::awaits_verify(const ItemIndex& index, routing::ScopeId scope) 
     const ItemIndex::Filter is_unsent = [this](const Item& item) {
         return !resynced_.contains(item.id()) && is_pending(item);
     };
-    return !resynced_.empty() && !index.has_statement(scope, is_unsent) && index.has_statement(scope, is_held_back) &&
-           !INJECT("sync.await_blocked_statements");
+    return !resynced_.empty() && !index.has_statement(scope, is_unsent) && index.has_statement(scope, is_held_back);
 }
 
 void PendingRows::set_resynced(journal::EntryId statement, std::optional<Resynced> state) {

@@ -4,7 +4,6 @@
 #include <iterator>
 #include <utility>
 
-#include "base/inject.h"
 #include "runtime/shard.h"
 #include "sync/pending/head.h"
 
@@ -38,7 +37,7 @@ void RangeOrders::order_anew(std::uint8_t stream, routing::ScopeId scope, std::s
         tables_[key];
     }
     Bytes head;
-    if (!INJECT("sync.explain_loss_by_new_table")) Footprint{kAllColumns, 0, false}.append_to(head);
+    Footprint{kAllColumns, 0, false}.append_to(head);
     write(key, {}, std::move(durable), std::move(head));
 }
 

@@ -58,7 +58,7 @@ std::vector<Write> plan_hidden_expiries(const Evidence& evidence, const TableSha
         if (cell.expires == 0 || cell.expires >= late.expires) return {};
         last = std::max(last, cell.expires);
     }
-    if (last <= at.now_seconds || INJECT("sync.keep_late_marker")) return {};
+    if (last <= at.now_seconds) return {};
     for (auto& element : hidden.cells) element.expires = last;
     at.all = late.written.value() + 1;
     at.key_only_expires = last;
@@ -82,7 +82,7 @@ void CellRepair::note_guessed_marker(const TableShape& shape, const Suspect& sus
 }
 
 bool CellRepair::may_delete_at(std::optional<std::int64_t> timestamp) const {
-    return timestamp <= work_.latest_clock() || INJECT("sync.delete_in_the_future");
+    return timestamp <= work_.latest_clock();
 }
 
 void CellRepair::refuse_deletion(const TableShape& shape, const RowKey& key, const CellImage& cell) {
@@ -102,8 +102,7 @@ Task<Status> CellRepair::save_for_undo(ShapePtr shape, Suspects suspects) {
     const auto shadow = routing::other(work_.pair.primary);
     const bool is_copy = work_.options.copied_side.value_or(routing::Side::target) == shadow;
     std::optional<std::int64_t> guessed_until;
-    if (is_copy && work_.from.times() == ElementTimes::hidden && !INJECT("sync.save_guessed_timestamp"))
-        guessed_until = work_.pair.unknown_timestamp;
+    if (is_copy && work_.from.times() == ElementTimes::hidden) guessed_until = work_.pair.unknown_timestamp;
     std::vector<UndoEntry> entries;
     for (auto& suspect : *suspects) {
         if (!suspect.shadow) continue;

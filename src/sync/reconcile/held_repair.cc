@@ -4,7 +4,6 @@
 #include <iterator>
 #include <utility>
 
-#include "base/inject.h"
 #include "sync/pending/coverage.h"
 #include "sync/pending/item.h"
 #include "sync/reconcile/cell_repair.h"
@@ -83,7 +82,7 @@ Task<Status> HeldRepair::hold_once(PlacePtr place, ShapePtr shape, Suspects susp
 /// repeated.
 Task<void> HeldRepair::leave_to_replay(ShapePtr shape, Suspects suspects, bool is_last_attempt) {
     const auto& resync_later = work_.options.resync_later;
-    if (!resync_later || INJECT("sync.doubt_counter_timeout")) co_return;
+    if (!resync_later) co_return;
     std::vector<Task<Status>> appends;
     for (auto& row : resyncs_of(*shape, *suspects)) appends.push_back(resync_later(std::move(row)));
     const auto appended = co_await all_succeed(std::move(appends));
@@ -108,8 +107,7 @@ Task<Status> HeldRepair::hold(ShapePtr shape, Suspects suspects, Step step) {
             AWAIT_OK(outside_.work.to.await_guard(shape, &suspects->front().key));
             AWAIT_OK(outside_.work.await_check(shape, token_span(*suspects)));
         }
-        const auto place =
-            place_of(resyncs_of(*shape, *suspects), INJECT("sync.hold_whole_partition") ? nullptr : &shape->table());
+        const auto place = place_of(resyncs_of(*shape, *suspects), &shape->table());
         auto done = co_await hold_once(place, shape, suspects, step);
         if (done || classify(done.error()) != Failure::passing) co_return done;
         if (is_job && is_held_back(done.error())) continue;
@@ -175,7 +173,7 @@ void HeldRepair::leave_out_unforced(const TableShape& shape, std::vector<Suspect
         const auto differences = rows_.differences_of(shape, suspect);
         if (differences.empty()) return false;
         // The refusal explains the difference. Nothing on the shadow has to be overwritten, or saved as a deletion.
-        if (suspect.is_refused && !INJECT("sync.force_refused_repair")) return true;
+        if (suspect.is_refused) return true;
         // What hides a value on the shadow may be a deletion that the primary has yet to get. A job has left such rows
         // out before.
         if (!work_.is_job()) {

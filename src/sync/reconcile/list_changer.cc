@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "base/inject.h"
 #include "cql/types/elements.h"
 #include "cql/types/value.h"
 #include "sync/io/write_batch.h"
@@ -91,7 +90,7 @@ std::vector<ListChanger::Times> ListChanger::times_of(const std::vector<BytesVie
             // The element may be much older. After a switch, it would survive the overwrite of a slow client.
             if (guess) {
                 const auto& pair = work_.pair;
-                const bool is_held = pair.traffic.is_held(pair.scope_id) || INJECT("sync.stray_below_guess");
+                const bool is_held = pair.traffic.is_held(pair.scope_id);
                 work_.options.evidence.floors->add_stray(routing::other(pair.primary), key_.token,
                                                          *guess - (is_held ? kHeldBeforeGuess : 0),
                                                          work_.wall_micros());

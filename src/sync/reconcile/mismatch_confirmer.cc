@@ -4,8 +4,6 @@
 #include <iterator>
 #include <utility>
 
-#include "base/inject.h"
-
 namespace penumbra::sync {
 
 Task<Status> MismatchConfirmer::read_in_order(ShapePtr shape, Suspects suspects) {
@@ -82,9 +80,9 @@ Task<Status> MismatchConfirmer::end_markers(ShapePtr shape, Suspects differing, 
             // RowWatch ends such a row when the obstacle has passed.
             if (is_in(ends.waiting)) {
                 // The row of an only copy may be a client's, which RowWatch would keep after a switch.
-                const bool is_discarded =
-                    work_.options.expiry == WorkOptions::Expiry::on_primary && side != work_.pair.primary &&
-                    rows_.treatment_of(*shape, suspect) == Treatment::overwrite && !INJECT("sync.leave_discarded_row");
+                const bool is_discarded = work_.options.expiry == WorkOptions::Expiry::on_primary &&
+                                          side != work_.pair.primary &&
+                                          rows_.treatment_of(*shape, suspect) == Treatment::overwrite;
                 const bool is_left =
                     !ends.is_truncated && !is_discarded && markers_.has_probably_expired(*shape, suspect.key, side);
                 if (is_left && side == work_.pair.primary) ++work_.report.uncopied_guesses;
@@ -99,7 +97,6 @@ Task<Status> MismatchConfirmer::end_markers(ShapePtr shape, Suspects differing, 
 }
 
 Task<Status> MismatchConfirmer::end_expired_guesses(ShapePtr shape, Suspects moving) {
-    if (INJECT("sync.hold_expired_guess")) co_return ok();
     auto guesses = std::make_shared<std::vector<Suspect>>();
     for (auto& suspect : std::exchange(*moving, {})) {
         const auto side = markers_.may_have_ended(*shape, suspect.key, suspect.primary, suspect.shadow);

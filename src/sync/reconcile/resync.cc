@@ -5,7 +5,6 @@
 
 #include <fmt/format.h>
 
-#include "base/inject.h"
 #include "cql/types/token.h"
 #include "sync/pending/item.h"
 #include "sync/reconcile/compare.h"
@@ -161,7 +160,7 @@ Task<Status> Resync::send_inserts(ShapePtr shape, OwedResync range, KeyOnlyEnds*
         return one.key.clustering.size() != shape->clustering().size() ||
                shape->is_foreign(one.key.partition, one.key.clustering);
     });
-    if (inserts.empty() || INJECT("sync.keep_earlier_marker_ttl")) co_return ok();
+    if (inserts.empty()) co_return ok();
     Work work(pair_, options_, stop);
     auto writes = std::make_shared<std::vector<KeyedWrite>>();
     const auto now = work.wall_seconds();
@@ -172,7 +171,7 @@ Task<Status> Resync::send_inserts(ShapePtr shape, OwedResync range, KeyOnlyEnds*
     }
     AWAIT_OK(work.to.write_all(std::move(writes)));
     // The comparison would find these rows equal.
-    if (work.report.refused > 0 && !INJECT("sync.forget_refused_renewal"))
+    if (work.report.refused > 0)
         co_return fail(Errc::conflict, "the shadow refuses the INSERT of a key-only row of " + shape->cql_name());
     ends->mark_sent(range, inserts);
     co_return ok();

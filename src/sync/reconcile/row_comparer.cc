@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/inject.h"
 #include "cql/types/token.h"
 #include "cql/types/value.h"
 #include "sync/evidence/shadow_values.h"
@@ -23,10 +22,9 @@ std::string whole_text(const TableShape& shape, const WholeImage* whole) {
 bool was_dropped_since(const Work& work, const cql::Table& known, const std::string& column,
                        std::optional<std::int64_t> written) {
     const auto schema = work.pair.from.schema();
-    const auto* const latest =
-        schema && !INJECT("sync.miss_later_column_drop") ? schema->table(known.keyspace, known.name) : nullptr;
+    const auto* const latest = schema ? schema->table(known.keyspace, known.name) : nullptr;
     const auto dropped_at = (latest ? *latest : known).dropped_at(column);
-    return dropped_at && written <= dropped_at && !INJECT("sync.take_dropped_column_for_loss");
+    return dropped_at && written <= dropped_at;
 }
 
 /// Whether the shadow still lacks a cell that a repair has written with its own timestamp. A later deletion hides it.
@@ -37,7 +35,6 @@ bool is_hidden(const Suspect& suspect, const CellDifference& difference) {
         };
         return cell.written && std::ranges::any_of(suspect.written_cells, is_same);
     };
-    if (INJECT("sync.leave_tombstone_to_replay")) return false;
     if (difference.kind == DifferenceKind::missing) return std::ranges::any_of(suspect.primary->cells, was_written);
     return difference.kind == DifferenceKind::absent && difference.primary && was_written(*difference.primary);
 }
@@ -139,8 +136,7 @@ std::vector<CellDifference> RowComparer::compare(const TableShape& shape, const 
     const bool is_verify = fix != Fix::repair || work.options.newer_since;
     auto switched_at = work.options.switched_at;
     // A repair before the switch may have had to write above the tombstone of a clock that is ahead.
-    if (switched_at && !INJECT("sync.forget_lead_at_switch"))
-        *switched_at += work.options.evidence.floors->lead(work.wall_micros());
+    if (switched_at) *switched_at += work.options.evidence.floors->lead(work.wall_micros());
     return compare_rows(shape, primary, shadow,
                         {is_verify ? now : now - tolerance.count(), tolerance.count(), work.latest_clock(), switched_at,
                          &work.report.ignored_until});
@@ -205,18 +201,17 @@ Task<Status> RowComparer::settle(ShapePtr shape, Suspects suspects) {
     AWAIT_OK(work.settle(std::move(place), std::move(rows)));
     // The schemas look equal if the column was added again, but only one cluster still has its old values.
     const auto& awaits_drop = work.options.awaits_column_drop;
-    if (!awaits_drop || INJECT("sync.compare_replaced_column")) co_return ok();
+    if (!awaits_drop) co_return ok();
     const auto is_dropped = [&] { return !awaits_drop(shape->table().keyspace, shape->table().name); };
     co_await work.options.schema_changes->wait_until(work.soon(), is_dropped, &work.stop);
     co_return ok();
 }
 
 bool RowComparer::is_left_to_replay(const TableShape& shape, const Suspect& suspect) const {
-    auto row = resync_of(shape, suspect.key);
-    if (INJECT("sync.excuse_whole_partition")) row.clustering.clear();
+    const auto row = resync_of(shape, suspect.key);
     const auto& options = work.options;
     // The resync would hide a loss, so its entries must be able to explain the differences.
-    if (options.pending_drift && work.holds_back(row) && !INJECT("sync.leave_loss_to_replay")) {
+    if (options.pending_drift && work.holds_back(row)) {
         std::map<ColumnSet, Drift> drifts{{kAllColumns, Drift::form}};
         const auto raise = [&](ColumnSet columns, Drift drift) { drifts[columns] = std::max(drifts[columns], drift); };
         std::int64_t written_at = 0;
@@ -268,8 +263,7 @@ Task<Status> RowComparer::keep_repairable(ShapePtr shape, Suspects suspects) {
     if (fix != Fix::repair || suspects->empty()) co_return ok();
     AWAIT_OK(work.await_check(shape, token_span(*suspects)));
     const auto is_held = [&](const Suspect& one) { return work.holds_back(resync_of(*shape, one.key)); };
-    if (!work.is_job() && std::ranges::any_of(*suspects, is_held) && !INJECT("sync.resync_from_suspect_primary"))
-        co_return fail(held_back(work.pair.primary));
+    if (!work.is_job() && std::ranges::any_of(*suspects, is_held)) co_return fail(held_back(work.pair.primary));
     std::erase_if(*suspects, [&](const Suspect& suspect) {
         const auto treatment = treatment_of(*shape, suspect);
         if (treatment == Treatment::protect || treatment == Treatment::overwrite)

@@ -6,7 +6,6 @@
 
 #include <fmt/format.h>
 
-#include "base/inject.h"
 #include "sync/evidence/shadow_values.h"
 #include "sync/io/row_stream.h"
 #include "sync/io/truncation.h"
@@ -25,8 +24,7 @@ constexpr std::size_t kLastAttempt = marker_times(0).size() - 1;
 /// left from an earlier move, and a switch may follow the verify at once.
 Task<bool> outwait_guesses(Work* work) {
     const auto left = [work] { return Micros(work->pair.unknown_timestamp + kStillMoving - work->wall_micros()); };
-    if (left() > Micros(0) && work->is_job() && !INJECT("sync.verify_leaves_young_guess"))
-        co_await sleep(std::min(left(), Micros(kStillMoving)), &work->stop);
+    if (left() > Micros(0) && work->is_job()) co_await sleep(std::min(left(), Micros(kStillMoving)), &work->stop);
     co_return left() <= Micros(0);
 }
 
@@ -74,8 +72,7 @@ std::vector<RowKey> record_key_only(const Evidence& evidence, routing::ScopeId s
     const auto now = Shard::here().clock().wall_micros();
     auto& observations = *evidence.observations;
     auto left_out = evidence.key_only_rows->add(scope, shape, std::move(keys), now, guess);
-    if (!INJECT("sync.forget_key_only_tables"))
-        observations.add({Observation::Kind::key_only_rows, table.keyspace, table.name}, now);
+    observations.add({Observation::Kind::key_only_rows, table.keyspace, table.name}, now);
     if (!guess) return left_out;
     observations.add({Observation::guessed_markers_on(guess->side), table.keyspace, table.name, {}, scope}, now);
     if (suggests_marker_ttl(observations, table))
@@ -98,7 +95,7 @@ void RowMarkers::record_guesses(const TableShape& shape, std::vector<RowKey> key
     const auto lacks_original = [&](const RowKey& key) {
         return work_.options.may_have_copied_primary || may_be_guess(shape, key, primary);
     };
-    const bool is_on_both = std::ranges::any_of(keys, lacks_original) && !INJECT("sync.forget_copied_guess");
+    const bool is_on_both = std::ranges::any_of(keys, lacks_original);
     record_key_only(evidence, work_.pair.scope_id, shape, std::move(keys),
                     KeyOnlyRows::Guess{routing::other(primary), timestamp});
     if (!is_on_both) return;
@@ -133,8 +130,7 @@ Task<Result<bool>> RowMarkers::may_have_outlived(ShapePtr shape, const RowKey* k
 
 bool RowMarkers::has_probably_expired(const TableShape& shape, const RowKey& key, routing::Side on) const {
     const Observation expires{Observation::Kind::marker_ttl, shape.table().keyspace, shape.table().name};
-    return may_be_guess(shape, key, on) && work_.options.evidence.observations->contains(expires) &&
-           !INJECT("sync.repair_expired_row");
+    return may_be_guess(shape, key, on) && work_.options.evidence.observations->contains(expires);
 }
 
 bool RowMarkers::may_end_soon(const std::optional<RowImage>& primary, const std::optional<RowImage>& shadow) {
@@ -160,15 +156,13 @@ Task<Result<std::vector<RowKey>>> RowMarkers::missing(ShapePtr shape, std::vecto
 
 Task<Status> RowMarkers::begin(ShapePtr shape, std::vector<RowKey> keys) {
     // A missing original may have expired. The search or a verify decides that, and a repeated copy ends no doubt.
-    const bool leaves_guesses = work_.options.repeats_copy && !INJECT("sync.copy_expired_guess");
     std::erase_if(keys, [&](const RowKey& key) {
-        return leaves_guesses && has_probably_expired(*shape, key, work_.pair.primary);
+        return work_.options.repeats_copy && has_probably_expired(*shape, key, work_.pair.primary);
     });
     // A copy after a switch must not replace an original by its guess, which lacks the TTL.
     std::vector<RowKey> guesses;
-    move_keys(keys, guesses, [&](std::size_t /*index*/, const RowKey& key) {
-        return may_be_guess(*shape, key, work_.pair.primary) && !INJECT("sync.copy_guess_over_original");
-    });
+    move_keys(keys, guesses,
+              [&](std::size_t /*index*/, const RowKey& key) { return may_be_guess(*shape, key, work_.pair.primary); });
     AWAIT_VALUE(guesses, missing(shape, std::move(guesses)));
     std::ranges::move(guesses, std::back_inserter(keys));
     record_guesses(*shape, keys);
@@ -180,8 +174,7 @@ Task<Status> RowMarkers::begin(ShapePtr shape, std::vector<RowKey> keys) {
         co_return ok();
     }
     if (work_.options.evidence.observations->contains(
-            {Observation::Kind::marker_ttl, shape->table().keyspace, shape->table().name}) &&
-        !INJECT("sync.keep_earlier_marker")) {
+            {Observation::Kind::marker_ttl, shape->table().keyspace, shape->table().name})) {
         AWAIT_VALUE(auto absent, missing(shape, keys));
         std::vector<RowKey> present;
         for (auto next = absent.begin(); auto& key : keys) {
@@ -267,8 +260,7 @@ Task<Result<RowMarkers::Ends>> RowMarkers::end(ShapePtr shape, std::vector<RowKe
         AWAIT_OK(delete_at(shape, *purpose, attempt, &keys, &ends));
     }
     // A marker that the copy wrote over a tombstone is as young as the shadowing, and outlasts an earlier deletion.
-    if (!reaches_every_guess && !keys.empty() && !INJECT("sync.take_young_guess_for_write"))
-        postpone_all(keys, ends, "shadowing has just begun");
+    if (!reaches_every_guess && !keys.empty()) postpone_all(keys, ends, "shadowing has just begun");
     ends.newer = std::move(keys);
     work_.report.markers_ended += ends.ended.size();
     work_.report.markers_left += ends.newer.size() + ends.waiting.size();
@@ -284,7 +276,7 @@ void RowMarkers::leave_interrupted(const TableShape& shape, std::vector<RowKey>&
         return evidence.observations->contains({kind, name.first, name.second});
     };
     const bool has_rows_that_end = is_seen(Observation::Kind::marker_ttl) || is_seen(Observation::Kind::cell_removal);
-    if (!is_on_primary() || has_rows_that_end || INJECT("sync.end_half_a_crashed_delete")) return;
+    if (!is_on_primary() || has_rows_that_end) return;
     std::vector<RowKey> interrupted;
     move_keys(keys, interrupted, [&](std::size_t, const RowKey& key) {
         return evidence.losses->was_interrupted(work_.pair.scope_id, name, key.token);
@@ -302,7 +294,7 @@ Task<Status> RowMarkers::await_writes(ShapePtr shape, std::vector<RowKey>* keys,
     const auto place = std::make_shared<const Place>(table.keyspace, table.name, std::move(partitions));
     AWAIT_OK(work_.settle_requests(place));
     const auto& options = work_.options;
-    if (!options.has_pending || INJECT("sync.expire_before_pending_write")) co_return ok();
+    if (!options.has_pending) co_return ok();
     const auto appended_by = work_.wall_micros();
     const auto is_pending = [&](const RowKey& key) { return options.has_pending(resync_of(*shape, key), appended_by); };
     const auto by = Deadline::in(Shard::here().clock(), kPatience);
@@ -350,7 +342,7 @@ Task<Result<std::optional<WritePurpose>>> RowMarkers::authorize(ShapePtr shape, 
             co_return std::nullopt;
         }
         // A deletion for the shadow can remove a client's marker, so it must not reach a cluster that has taken over.
-        if (is_on_primary() || INJECT("sync.expire_on_new_primary")) purpose = expiry;
+        if (is_on_primary()) purpose = expiry;
     }
     const RowWriter writer(work_.on(on_).session(), *purpose, work_.options, work_.stop, work_.report);
     move_keys(*keys, ends->waiting, [&](std::size_t, const RowKey& key) {
@@ -407,8 +399,7 @@ Task<Result<bool>> RowMarkers::other_remembers(ShapePtr shape) {
     if (const auto known = remembers_.find(name); known != remembers_.end()) co_return known->second;
     AWAIT_VALUE(const auto other, truncated_at(&work_.on(routing::other(on_)), shape));
     const auto& pair = work_.pair;
-    const auto since =
-        std::max(pair.unknown_timestamp, INJECT("sync.mind_verified_truncate") ? 0 : pair.all_read_since);
+    const auto since = std::max(pair.unknown_timestamp, pair.all_read_since);
     bool remembers = !other || *other < since / 1000;
     if (!remembers) {
         AWAIT_VALUE(const auto own, truncated_at(&work_.on(on_), shape));

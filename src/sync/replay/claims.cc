@@ -1,7 +1,6 @@
 #include "sync/replay/claims.h"
 
 #include "base/capacities.h"
-#include "base/inject.h"
 #include "cql/types/token.h"
 
 namespace penumbra::sync {
@@ -24,7 +23,6 @@ namespace {
 /// A resync that replaces a statement carries none of its tombstones. A later write with an earlier timestamp could
 /// then win on the shadow alone.
 void raise_floors(TimestampFloors& floors, const Item& item) {
-    if (INJECT("sync.resync_statement_without_floor")) return;
     const auto now = Shard::here().clock().wall_micros();
     for (const auto& rows : item.rows) {
         const auto& key = rows.partition_key;
@@ -64,8 +62,7 @@ void Claims::share_result(const QueuedItem& resynced) {
             const bool was_pending = other->changed_at < mark.tick && item->due <= mark.at;
             if (mark.is_provisional && !other->progress.is_provisional) continue;
             if (other.get() == &resynced || other->state == QueuedItem::State::running ||
-                other->progress.stage == ItemProgress::Stage::resynced ||
-                (!was_pending && !INJECT("sync.coalesce_later_writes")))
+                other->progress.stage == ItemProgress::Stage::resynced || !was_pending)
                 continue;
             if (resynced.progress.is_rejected) {
                 other->progress.is_rejected = true;

@@ -3,8 +3,6 @@
 #include <utility>
 #include <vector>
 
-#include "base/inject.h"
-
 namespace penumbra::sync {
 
 void Drainer::add(const QueuedPtr& queued) {
@@ -23,7 +21,7 @@ Task<void> Drainer::drain_scope(routing::ScopeId scope) {
         const auto claim = queued->mark.tick;
         waiters.emplace_back(std::move(queued), claim);
     }
-    const auto by = INJECT("sync.drain_whole_scope") ? context_.request_deadline() : Deadline::in(clock, interval / 2);
+    const auto by = Deadline::in(clock, interval / 2);
     const auto drained = co_await context_.traffic.settle(scope, nullptr, by);
     for (auto& [queued, claim] : waiters) {
         if (drained || stop_.requested()) {
@@ -38,7 +36,7 @@ Task<void> Drainer::drain_rows(QueuedPtr queued, std::uint64_t claim) {
     const auto by = context_.request_deadline();
     Status drained = ok();
     for (const auto& rows : queued->item->rows) {
-        if (!drained || INJECT("sync.skip_slow_writes")) break;
+        if (!drained) break;
         const auto schema = context_.other.schema();
         const auto* table = schema ? schema->table(rows.keyspace, rows.table) : nullptr;
         // The resync of a row includes the static columns, which a write to any row may change.

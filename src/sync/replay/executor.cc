@@ -95,7 +95,7 @@ Task<Result<Acceptance>> Executor::exchange(const Transmission* request, const G
         if (const auto accepted = Acceptance::of(reply)) co_return *accepted;
         const auto response = reply ? answer_of(reply.value()) : Status(fail(reply.error()));
         if (response) co_return fail(Errc::malformed, "the response to a write is neither a result nor an error");
-        if (cql::has_code(response.error(), cql::ErrorCode::unavailable) && !INJECT("sync.insist_on_replicas")) {
+        if (cql::has_code(response.error(), cql::ErrorCode::unavailable)) {
             if (auto at_all = for_fewer_replicas(statement.frame)) {
                 statement.frame = std::move(*at_all);
                 continue;
@@ -115,7 +115,7 @@ Task<void> Executor::expect_late_expiry(const Transmission* request) {
     const auto is_table = [](const Rows& rows) { return rows.partition_key.empty(); };
     if (item.kind == Item::Kind::batch || std::ranges::any_of(item.rows, is_table)) co_return;
     auto terms = context_.follow_ups.expiry_terms(context_.side, item.scope());
-    if (!queued || !terms || std::exchange(queued->may_expire_late, true) || INJECT("sync.trust_late_ttl")) co_return;
+    if (!queued || !terms || std::exchange(queued->may_expire_late, true)) co_return;
     terms->is_confirmed = item.kind == Item::Kind::mutation;
     for (const auto& rows : item.rows) co_await context_.follow_ups.add(context_.side, item.scope(), *terms, rows);
 }
@@ -164,7 +164,7 @@ Task<StepOutcome> Executor::send(RunningStep step) {
     if (step.queued->acceptance) statement.value().acceptance = step.queued->acceptance;
     auto request = transmission(step.item(), statement.value(), context_.side);
     auto sent = co_await transmit(&request);
-    if (!sent && cql::reports_unknown_name(sent.error().what) && !INJECT("sync.replay_former_key_names")) {
+    if (!sent && cql::reports_unknown_name(sent.error().what)) {
         const auto renamed = co_await with_present_names(&request);
         if (renamed) {
             auto again = transmission(step.item(), *renamed, context_.side);
@@ -217,7 +217,7 @@ Task<StepOutcome> Executor::send_without_elements(RunningStep step) {
 
     auto request = transmission(step.item(), emptied.value().statement, context_.side);
     // Only a resync fills the list again, so an overwrite must not reach a primary.
-    request.is_repair = emptied.value().overwrites && !INJECT("sync.empty_lists_on_primary");
+    request.is_repair = emptied.value().overwrites;
     queued.progress.stage = ItemProgress::Stage::unclaimed;
     const auto sent = co_await transmit(&request);
     queued.changed_at = queue_.tick();
@@ -260,7 +260,7 @@ Task<Status> Executor::send_list_writes(const Item* item, const Statement* batch
             is_applied = !found.empty();
         }
         if (is_applied) continue;
-        if (!INJECT("sync.trust_batch_lists")) AWAIT_OK(append_batch_resyncs(item, resyncs));
+        AWAIT_OK(append_batch_resyncs(item, resyncs));
         AWAIT_OK(send_part(item, batch, write.frame, to));
     }
     co_return ok();

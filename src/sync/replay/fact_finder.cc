@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/inject.h"
 #include "sync/rows/schema_check.h"
 
 namespace penumbra::sync {
@@ -14,7 +13,7 @@ bool was_overtaken(const ReplayContext& context, const Item& item, std::span<con
         return item.is_for_both() ? context.control.was_emptied_since(one, written_at)
                                   : context.control.was_emptied_on(context.side, one, written_at);
     };
-    return std::ranges::any_of(rows, was_emptied) && !INJECT("sync.replay_after_truncate");
+    return std::ranges::any_of(rows, was_emptied);
 }
 
 FactFinder::FactFinder(const ReplayContext& context, const Queue& queue, const Claims& claims)
@@ -34,7 +33,7 @@ void FactFinder::see_schemas() {
     for (std::size_t i = 0; i < present.size(); ++i) {
         if (!present[i] || present[i] == schemas_[i]) continue;
         const auto before = std::exchange(schemas_[i], present[i]);
-        if (!before || INJECT("sync.forget_short_grace")) continue;
+        if (!before) continue;
         for (const auto* table : tables_in_scope(*present[i], {}, "")) {
             const auto* earlier = before->table(table->keyspace, table->name);
             if (earlier == nullptr || earlier->tombstone_life() >= table->tombstone_life()) continue;
@@ -79,8 +78,7 @@ bool FactFinder::is_counter(const Item& item) const {
 bool FactFinder::is_provisional(const Item& item) const {
     if (item.kind != Item::Kind::resync || item.is_range() || !is_counter(item)) return false;
     const bool is_deferred = item.effect == Effect::State::unsent && context_.traffic.defers_counters(item.scope());
-    return ((!item.effect || is_deferred) && !item.entry.is_retried && item.entry.appended_at > started_at_) ||
-           INJECT("sync.repair_counter_at_once");
+    return (!item.effect || is_deferred) && !item.entry.is_retried && item.entry.appended_at > started_at_;
 }
 
 bool FactFinder::awaits_schema(const Item& item) const {
@@ -129,7 +127,7 @@ void FactFinder::describe_resync(const QueuedItem& queued, ItemFacts& facts) con
                 const ItemIndex::Filter may_arrive = [](const Item& one) {
                     return one.effect == Effect::State::in_doubt;
                 };
-                if (!INJECT("sync.repair_deferred_counter_at_once")) find_older_effect(item, may_arrive, facts);
+                find_older_effect(item, may_arrive, facts);
                 facts.claimant = facts.older_effect;
             }
             return;

@@ -31,7 +31,7 @@ constexpr Step kAwaitState{.awaits = Step::Awaits::state};
 std::optional<Step> await_statements(const ItemFacts& facts) {
     if (INJECT("sync.orders_overtake")) return std::nullopt;
     if (facts.older_statement) return wait_for(*facts.older_statement);
-    if (facts.has_spilled_statements && !INJECT("sync.overtake_spilled")) return Step{.awaits = Step::Awaits::load};
+    if (facts.has_spilled_statements) return Step{.awaits = Step::Awaits::load};
     return std::nullopt;
 }
 
@@ -74,7 +74,7 @@ std::optional<Step> delivery_step(const Item& item, const ItemProgress& progress
         return Step{Action::send_to_primary};
     if (facts.awaits_schema) return kAwaitState;
     // Clients read the primary, so it gets a deletion before the write that the deletion covers.
-    if (facts.younger_retry && !INJECT("sync.retry_oldest_first")) return wait_for(*facts.younger_retry);
+    if (facts.younger_retry) return wait_for(*facts.younger_retry);
     return Step{item.kind == Item::Kind::list_write ? Action::send_without_elements : Action::send};
 }
 
@@ -87,7 +87,7 @@ bool needs_resync(const Item& item, const ItemProgress& progress, const ItemFact
     // Resyncs do not wait for a rejected write. They may have left no tombstone over it on a shadow, or have deleted it
     // from the former primary.
     const bool has_one_cluster = facts.is_primary && facts.scope != ItemFacts::Scope::shadowed;
-    return item.entry.is_retried && !has_one_cluster && !INJECT("sync.trust_retried");
+    return item.entry.is_retried && !has_one_cluster;
 }
 
 /// Both clusters have the item's write, and a failover does not need its entry.
@@ -122,11 +122,9 @@ Step resync_step(const Item& item, const ItemProgress& progress, const ItemFacts
 
 Step last_step(const Item& item, const ItemFacts& facts) {
     // A failover would otherwise apply an INSERT without the DELETE that followed it.
-    if (item.has(tag::kEffect) && facts.older_effect && !INJECT("sync.acknowledge_out_of_order"))
-        return wait_for(*facts.older_effect);
+    if (item.has(tag::kEffect) && facts.older_effect) return wait_for(*facts.older_effect);
     // The rows stay at risk while the shadow may apply a write that the primary has refused.
-    if (item.has(tag::kAtRisk) && facts.refused_follow_up && !INJECT("sync.forget_refused_write"))
-        return wait_for(*facts.refused_follow_up);
+    if (item.has(tag::kAtRisk) && facts.refused_follow_up) return wait_for(*facts.refused_follow_up);
     return {Action::acknowledge};
 }
 
@@ -210,7 +208,7 @@ void record_outcome(ItemProgress& progress, Action action, StepOutcome outcome, 
         return;
     }
     // The repair of a counter may have an unknown outcome.
-    if (!INJECT("sync.stay_provisional")) progress.is_provisional = false;
+    progress.is_provisional = false;
     const bool fails_alone = std::exchange(progress.successes_seen, context.successes) != context.successes;
     progress.unclear_failures += outcome.kind == unclear ? 1 : 0;
     progress.replica_failures += outcome.kind == replicas_failed && fails_alone ? 1 : 0;

@@ -4,7 +4,6 @@
 
 #include <boost/container_hash/hash.hpp>
 
-#include "base/inject.h"
 #include "base/redact.h"
 #include "sync/io/requester.h"
 #include "sync/pending/at_risk_log.h"
@@ -24,7 +23,7 @@ constexpr const char* kUnconfirmedDoubt = "the new primary did not confirm it: "
 /// An acknowledged write may have no other copy, so only a TRUNCATE or DROP that has surely run withholds it.
 bool were_cleared(const ReplayContext& context, const std::vector<Rows>& rows, std::int64_t written_at) {
     const auto was_cleared = [&](const Rows& one) { return context.control.was_cleared_since(one, written_at); };
-    return !rows.empty() && std::ranges::all_of(rows, was_cleared) && !INJECT("sync.replay_after_truncate");
+    return !rows.empty() && std::ranges::all_of(rows, was_cleared);
 }
 
 std::size_t list_key(const Rows& rows, const std::vector<Bytes>& clustering) {
@@ -173,7 +172,7 @@ Task<Status> PromotionMode::apply(const EffectEntry* entry, const EffectWrite* w
         if (!sent && doubt.empty()) doubt = kUnconfirmedDoubt + sent.error().what;
         is_applied = sent && sent.value();
     }
-    const bool was_rejected = entry->step->item().entry.is_retried && !INJECT("sync.trust_rejected_effect");
+    const bool was_rejected = entry->step->item().entry.is_retried;
     if (is_applied && was_rejected && write->kind != EffectWrite::Kind::counter && doubt.empty())
         doubt = kRejectedDoubt;
     if (!is_wanted() || entry->step->stop->requested()) co_return fail(Errc::cancelled, "stopped");
@@ -190,8 +189,7 @@ Task<Result<bool>> PromotionMode::send_or_reject(const EffectEntry* entry, const
     const auto written_at = entry->effect.sequence;
     const auto sent = co_await send(entry->step, statement, written_at, kind);
     if (sent) co_return true;
-    if (kind != EffectWrite::Kind::idempotent || sent.error().code == Errc::cancelled || !statement->acceptance ||
-        INJECT("sync.only_list_refused_effect"))
+    if (kind != EffectWrite::Kind::idempotent || sent.error().code == Errc::cancelled || !statement->acceptance)
         co_return fail(sent.error());
     auto payload = copy_of(entry->head);
     encode_owed_statement(statement->acceptance, {}, {}, statement->rows, statement->frame, payload);

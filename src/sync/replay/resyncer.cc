@@ -45,7 +45,7 @@ std::string describe_refusals(const Rows& rows, const Report& report) {
 
 /// Whether a statement may have changed the TTL of a key-only row that the resync did not write. No read shows that.
 bool may_renew_marker(const cql::Table& table, const Report& report, const Observations& observations) {
-    if (report.uncopied_guesses > 0 && !INJECT("sync.take_renewal_for_guess")) return true;
+    if (report.uncopied_guesses > 0) return true;
     const bool is_unchanged_key_only = report.rows > 0 && report.cells == 0 && report.statements == 0;
     return is_unchanged_key_only && (table.default_ttl > 0 || observations.contains({Observation::Kind::marker_ttl,
                                                                                      table.keyspace, table.name}));
@@ -183,21 +183,19 @@ void Resyncer::choose_undo(const Target& target, WorkOptions& work) {
     const bool is_unexplained = target.step.scope->has_unexplained_values && !INJECT("sync.resync_without_undo");
     // A verify cannot always tell a lost write from a pending one.
     const bool was_held_back = target.step.queued->progress.held_back_at.has_value();
-    const bool was_suspected =
-        item.entry.appended_at <= target.step.scope->unexplained_until && !INJECT("sync.forget_suspect_primary");
+    const bool was_suspected = item.entry.appended_at <= target.step.scope->unexplained_until;
     const bool may_remove_only_copy = is_unexplained || was_held_back || was_suspected;
     if (!rows.partition_key.empty() && !follows_failover && !may_remove_only_copy) work.evidence.undo = nullptr;
     // Any other resync must not depend on the disk: it often stands for writes that a full disk could not take.
-    work.requires_undo = may_remove_only_copy && !INJECT("sync.resync_past_full_undo");
+    work.requires_undo = may_remove_only_copy;
     // No write is known that accounts for a row which a range brings back.
-    const bool may_undo_deletion =
-        rows.partition_key.empty() && may_remove_only_copy && !INJECT("sync.add_range_without_undo");
+    const bool may_undo_deletion = rows.partition_key.empty() && may_remove_only_copy;
     work.saves_additions = is_unexplained || may_undo_deletion;
 
     const bool may_have_failed = any_has(tag::kCompares, tag::kReversed) || has_unacknowledged(item, rows);
     // A TRUNCATE also removes values with a later timestamp, and reaches a shadow that missed it as this resync.
-    const bool may_be_truncate = rows.partition_key.empty() && !rows.range &&
-                                 context_.control.was_emptied_since(rows, 0) && !INJECT("sync.undo_truncate");
+    const bool may_be_truncate =
+        rows.partition_key.empty() && !rows.range && context_.control.was_emptied_since(rows, 0);
     const bool is_counter = target.shape->table().is_counter;
     work.includes_pending = [=, this, scope = item.scope()](const Rows& partition) {
         if (may_have_failed || may_be_truncate || !is_counter) return may_have_failed || may_be_truncate;
@@ -328,7 +326,7 @@ Task<StepOutcome> Resyncer::judge(const Target* target, const Result<Report>* re
         if (!present.value().same_table(target->schemas, rows.keyspace, rows.table))
             co_return StepOutcome{OutcomeKind::schema_differs};
     }
-    if (!*result && is_expired_hold(result->error()) && !INJECT("sync.back_off_from_hot_row")) {
+    if (!*result && is_expired_hold(result->error())) {
         // The clusters are well, so the pause does not grow. A switch may be waiting for these rows.
         if (std::uint64_t dropped = 0; hold_limit_.pass(Shard::here().now(), dropped))
             log_.warn("rows stay pending: their slow writes or their repair take longer than background.max-hold",
@@ -353,8 +351,7 @@ Task<StepOutcome> Resyncer::judge(const Target* target, const Result<Report>* re
     // The shadow may have a tombstone from a clock that is ahead. No repair wins until that time has passed.
     const auto now = Shard::here().clock().wall_micros();
     const Micros ahead(target->step.item().entry.appended_at + context_.evidence.floors->lead(now) - now);
-    if (ahead > Micros(0) && !INJECT("sync.reject_below_fast_clock"))
-        co_return StepOutcome{OutcomeKind::not_yet, {}, std::min<Nanos>(ahead, Seconds(1))};
+    if (ahead > Micros(0)) co_return StepOutcome{OutcomeKind::not_yet, {}, std::min<Nanos>(ahead, Seconds(1))};
     // The row was written again meanwhile, or has a timestamp that no write can lower.
     co_return outcome_of(Error(Errc::conflict, "differences remain after the repair"));
 }
@@ -364,19 +361,17 @@ Task<StepOutcome> Resyncer::renew_markers(const Target* target) {
     auto& queued = *target->step.queued;
     const auto& item = *queued.item;
     auto& progress = queued.progress;
-    if (progress.delivery == ItemProgress::Delivery::refused && !INJECT("sync.resync_refused_renewal"))
+    if (progress.delivery == ItemProgress::Delivery::refused)
         co_return StepOutcome{OutcomeKind::refused, progress.error};
     const bool is_unsent = (item.kind == Item::Kind::mutation || item.kind == Item::Kind::list_write) &&
                            progress.delivery == ItemProgress::Delivery::unsent;
-    if (!is_unsent || progress.renews_marker || queued.has_split_inserts || INJECT("sync.resync_old_renewal"))
-        co_return StepOutcome{};
+    if (!is_unsent || progress.renews_marker || queued.has_split_inserts) co_return StepOutcome{};
     const auto payload = context_.journal.read(item.id());
     if (!payload) co_return outcome_of(payload.error());
     auto* observations = context_.evidence.observations.get();
     const auto inserts = find_key_only_inserts(payload.value(), *target->schemas.from, *observations);
     progress.renews_marker = inserts.is_whole_write;
     if (progress.renews_marker) co_return StepOutcome{OutcomeKind::not_yet};
-    if (INJECT("sync.resync_renewal_in_batch")) co_return StepOutcome{};
     // The other statements of the batch could restore deleted data, so the INSERTs go on alone.
     const auto split = co_await append_key_only_inserts(&context_.journal, item.entry, &inserts, observations);
     queued.has_split_inserts = split.has_value();
@@ -412,7 +407,7 @@ Task<void> Resyncer::keep_at_risk(const Target* target) {
     // The entry of any other counter resync is pending already, and so delays a switch.
     const bool is_needed =
         target->shape->table().is_counter ? item.kind == Item::Kind::follow_up : has_unacknowledged(item, target->rows);
-    if (queued.is_half_done || !is_needed || INJECT("sync.forget_half_resync")) co_return;
+    if (queued.is_half_done || !is_needed) co_return;
     const auto appended = co_await append_at_risk(&context_.journal, context_.stream(), item.entry.scope, target->rows);
     queued.is_half_done = appended.has_value();
     if (std::uint64_t dropped = 0; !appended && journal_limit_.pass(Shard::here().now(), dropped))
@@ -426,7 +421,7 @@ Task<void> Resyncer::resync_partition(const Target* target) {
     const auto& row = target->rows;
     const auto scope = target->step.item().scope();
     const auto crashed_at = target->step.scope->crashed_at;
-    if (crashed_at == 0 || row.clustering.empty() || INJECT("sync.copy_half_a_crashed_write")) co_return;
+    if (crashed_at == 0 || row.clustering.empty()) co_return;
     if (partitions_since_crash_.size() >= kMaxRemembered) partitions_since_crash_.clear();
     const Rows partition{row.keyspace, row.table, row.partition_key};
     if (!partitions_since_crash_.emplace(scope, crashed_at, partition).second) co_return;

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "base/capacities.h"
-#include "base/inject.h"
 #include "runtime/shard.h"
 #include "sync/pending/item.h"
 
@@ -50,8 +49,7 @@ Extent rejected_rows(const journal::Journal& journal, routing::Side shadow, rout
 void leave_out_rejected(const journal::Journal& journal, routing::Side shadow, routing::ScopeId scope,
                         WorkOptions& work) {
     work.is_undecided = [&journal, shadow, scope, is_pending = std::move(work.is_undecided)](const Rows& row) {
-        return is_pending(row) ||
-               (has_rejected_write(journal, shadow, scope, row) && !INJECT("sync.sample_rejected_rows"));
+        return is_pending(row) || has_rejected_write(journal, shadow, scope, row);
     };
 }
 

@@ -7,7 +7,6 @@
 
 #include <fmt/format.h>
 
-#include "base/inject.h"
 #include "cql/types/token.h"
 
 namespace penumbra::sync {
@@ -48,7 +47,7 @@ std::int64_t first_write(const RowOutline& outline) {
 /// A replica that has lost its rows gets those cells back that clients keep writing. The partition's other end may be
 /// older.
 Task<void> prefer_older_end(SampleReader* reader, ShapePtr shape, const OutlineQueries* queries, PickedRow* row) {
-    if (shape->clustering().empty() || INJECT("sync.sample_rewritten_rows")) co_return;
+    if (shape->clustering().empty()) co_return;
     const auto partition = row->outline.key.partition;
     const auto rows =
         co_await reader->seek(row->side, Seek::greatest, queries->select_end(OutlineQueries::End::greatest),

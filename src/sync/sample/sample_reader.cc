@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/inject.h"
-
 namespace penumbra::sync {
 
 namespace {
@@ -90,8 +88,7 @@ Task<std::vector<Result<cql::Rows>>> SampleReader::read_replicas(routing::Side s
     const auto& session = clusters_.of(side);
     const auto local = co_await session.find_replicas(table->keyspace, table->name, token);
     // Without system.tablets any node may be a replica, so the token picks some.
-    auto count = std::min(local.nodes.size(), 2 * local.quorum - 1);
-    if (INJECT("sync.sample_one_replica")) count = 0;
+    const auto count = std::min(local.nodes.size(), 2 * local.quorum - 1);
     const auto first = static_cast<std::size_t>(token.value()) >> 1U;
     std::vector<Task<Result<cql::Rows>>> reads;
     reads.reserve(count);

@@ -207,7 +207,7 @@ std::size_t Sampler::rows_for(const SamplePass& pass, const Tables& tables, Samp
     const auto has_new_shadow_ring = [this](const auto& scope) {
         return context_.has_new_ring(routing::other(scope.second.primary));
     };
-    if (std::ranges::none_of(pass.scopes, has_new_shadow_ring) || INJECT("sync.sample_one_row_after_join")) return 1;
+    if (std::ranges::none_of(pass.scopes, has_new_shadow_ring)) return 1;
     const auto points = points_for(tables, size);
     auto rows = kMostRowsOfPartition;
     while (rows > 1 && cost_of(tables, points, rows) > budget_of(size).of_all) rows /= 2;
@@ -285,7 +285,7 @@ Task<Status> Sampler::run_pass(PassPtr pass, SampleSize size) {
     auto sampled = co_await std::move(sweeping);
     // The next sample looks for a new loss in all tables, which is more urgent than the largest ones.
     if (pass->reads.is_paced && pass->has_loss && !follows_loss) co_return sampled;
-    const bool adds_largest = has_time && points < kRangePoints && !INJECT("sync.sample_tables_alike");
+    const bool adds_largest = has_time && points < kRangePoints;
     auto largest = adds_largest ? thin_tables(std::move(tables), points) : Tables();
     const auto left_thin = largest.size() - std::min(largest.size(), kLargestTables);
     largest.resize(largest.size() - left_thin);

@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/inject.h"
-
 namespace penumbra::sync {
 
 namespace {
@@ -125,8 +123,7 @@ Task<Status> TableSample::judge(Confirmer* confirmer, ShapePtr shape, Suspicion 
     if (!suspicion.is_lacking()) co_return ok();
     if (confirmer->is_pending(*shape, row.outline.key)) {
         // A rejected write explains a difference between the clusters, but none between the replicas of the shadow.
-        if (suspicion.is_on_primary && has_other_replica() && !confirmer->may_change(*shape, row.outline.key) &&
-            !INJECT("sync.excuse_replica_by_rejected_write"))
+        if (suspicion.is_on_primary && has_other_replica() && !confirmer->may_change(*shape, row.outline.key))
             losses_.push_back({row, false, true, may_be_hinted(row)});
         co_return ok();
     }
@@ -158,7 +155,7 @@ Task<Status> TableSample::judge(Confirmer* confirmer, ShapePtr shape, Suspicion 
 bool TableSample::may_be_hinted(const PickedRow& row) const {
     // The default of both servers.
     constexpr std::int64_t kHintWindow = Micros(std::chrono::hours(3)).count();
-    if (pass_.precedes_switch || INJECT("sync.blame_stale_replica")) return false;
+    if (pass_.precedes_switch) return false;
     const auto since = std::max(pass_.scopes.at(row.route.scope).shadow_since, pass_.began_at - kHintWindow);
     return !row.outline.has_times() || std::ranges::max(row.outline.written) > since;
 }
@@ -181,7 +178,7 @@ void TableSample::report(routing::Side primary, bool of_hinted_rows) const {
     finding.may_be_hinted = of_hinted_rows;
     // A sample sees few rows of each partition, and later writes may have given a new replica just those.
     const bool is_tiny = !finding.quorums_differ && examined_ <= kTinyTableRows;
-    if ((finding.rows >= kWholesaleRows || is_tiny) && !INJECT("sync.doubt_only_sampled_rows")) {
+    if (finding.rows >= kWholesaleRows || is_tiny) {
         finding.tokens.add(TokenRange());
         // The loss is one tenant's only if another one was seen to be spared.
         const bool is_of_one_scope = scopes.size() == 1 && intact_.size() > intact_.count(*scopes.begin());

@@ -5,7 +5,6 @@
 
 #include <fmt/format.h>
 
-#include "base/inject.h"
 #include "cql/types/token.h"
 #include "sync/io/truncation.h"
 #include "sync/reconcile/row_comparer.h"
@@ -169,8 +168,7 @@ Task<Result<std::string>> WriteAudit::compare(WriteSample* sample) {
     }
     auto last = co_await keep_blamed(&comparer, shape, sample, rows);
     if (!options_.whole_scope(sample->scope)) co_return fail(Errc::cancelled, "the shadow is no longer verified");
-    if (precedes_drop(*sample, clusters_) && !INJECT("sync.blame_write_for_drop"))
-        co_return fail(Errc::cancelled, "a column was dropped after the write");
+    if (precedes_drop(*sample, clusters_)) co_return fail(Errc::cancelled, "a column was dropped after the write");
     co_return last;
 }
 

@@ -4,7 +4,6 @@
 #include <array>
 #include <utility>
 
-#include "base/inject.h"
 #include "sync/rows/schema_check.h"
 
 namespace penumbra::sync {
@@ -43,7 +42,7 @@ Task<Status> LiveTables::await_changes() {
     AWAIT_OK(work_.know_schemas());
     const auto& pair = work_.pair;
     const auto& is_changing = work_.options.is_changing;
-    if (!is_changing || INJECT("sync.compare_during_ddl")) co_return ok();
+    if (!is_changing) co_return ok();
     const auto give_up = Deadline::in(Shard::here().clock(), kPatience);
     WaitNote::Wait wait(work_.options.note);
     const std::array notifiers{work_.options.evidence.clusters_changed.get(), work_.options.schema_changes};

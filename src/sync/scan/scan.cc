@@ -8,8 +8,6 @@
 
 #include <fmt/format.h>
 
-#include "base/inject.h"
-
 namespace penumbra::sync {
 
 namespace {
@@ -275,7 +273,7 @@ bool Scan::may_lease(const Running& running) const {
     const auto& shape = *running.split.shape;
     const auto& table = *running.table;
     if (running.split.is_lookup) return false;
-    if (!reads_at_usual_level(work_.options) && !INJECT("sync.lease_reads_at_all")) return false;
+    if (!reads_at_usual_level(work_.options)) return false;
     if (work_.options.has_gaps && work_.options.has_gaps()) return false;  // a member does not see the journal
     // A member does not know that the shadow may have markers with a TTL to replace: see RowMarkers::begin().
     const Observation marker_ttl{Observation::Kind::marker_ttl, shape.table().keyspace, shape.table().name};

@@ -5,7 +5,6 @@
 
 #include <unistd.h>
 
-#include "fleet/rules.h"
 #include "sim/fleet/incident.h"
 
 namespace {
@@ -15,7 +14,7 @@ using namespace penumbra::sim;
 
 constexpr const char* kUsage =
     "usage: sim_incident NAME SEED [--log]\n"
-    "       sim_incident --incidents | --rules\n";
+    "       sim_incident --incidents\n";
 
 int play(const rounds::Words& words) {
     const auto all = incidents::all_incidents();
@@ -34,9 +33,6 @@ int run(const rounds::Words& words) {
     if (words.empty()) throw std::invalid_argument("the incident is missing");
     if (words[0] == "--incidents") {
         for (const auto& incident : incidents::all_incidents()) std::cout << incident.name << '\n';
-    } else if (words[0] == "--rules") {
-        for (std::size_t rule = 0; rule < fleet::kRules; ++rule)
-            std::cout << to_string(static_cast<fleet::Rule>(rule)) << '\n';
     } else {
         return play(words);
     }
