@@ -2,6 +2,7 @@
 
 import json
 import re
+import runpy
 import subprocess
 
 import pytest
@@ -108,9 +109,17 @@ def test_the_checkers_have_every_listed_excuse():
 def test_every_named_fault_is_a_mutant():
     named = set(re.findall(r'INJECT\("([\w.]+)"\)', text_of("src")))
     by_unit_tests = set(re.findall(r"(\w+\.\w+)=\d", (ROOT / "tests/faults/mutants").read_text()))
-    # The demo notices the first. The second requires a race between a resync and a replay that no known script has.
-    elsewhere = by_unit_tests | {"proxy.drop_shadow_write", "sync.trust_batch_lists"}
-    assert named - elsewhere <= load_mutants().keys() <= named
+    by_incidents = {f"fleet.{rule}" for rule in runpy.run_path(str(ROOT / "tests/sim/fleet/run"))["RULES"]}
+    by_demo = {"proxy.drop_shadow_write"}
+    assert named == load_mutants().keys() | by_unit_tests | by_incidents | by_demo
+
+
+def test_the_source_has_at_most_100_named_faults():
+    definition = (ROOT / "src/base/inject.h").read_text()
+    arguments = re.findall(r"\bINJECT\(([^)]*)\)", text_of("src").replace(definition, ""))
+    # A computed name could hide many faults behind one use.
+    assert [one for one in arguments if not re.fullmatch(r'"\w+\.\w+"', one)] == []
+    assert 0 < len(arguments) <= 100
 
 
 def test_the_list_of_events_names_steps_and_features():

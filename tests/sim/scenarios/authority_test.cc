@@ -1,4 +1,4 @@
-// Stories that a random round seldom tells. Each fails without one safeguard (tests/sim/mutants).
+// Stories that a random round seldom tells. Each fails without one safeguard.
 
 #include <thread>
 

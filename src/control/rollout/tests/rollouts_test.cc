@@ -2,16 +2,10 @@
 
 #include <gmock/gmock.h>
 
-#include "base/inject.h"
 #include "control/tests/stories.h"
 
 namespace penumbra::control {
 namespace {
-
-#ifdef PENUMBRA_FAULTS
-// tests/faults/mutants runs this module's tests without a sanitizer.
-[[maybe_unused]] const bool kReadsFaults = (enable_faults(), true);
-#endif
 
 using routing::Phase;
 using ::testing::ElementsAre;
