@@ -18,6 +18,11 @@ constexpr std::uint32_t kRecordMagic = 0x50524543;  // "PREC"
 constexpr std::string_view kSuffix = ".segment";
 constexpr std::size_t kNameDigits = 20;
 
+bool is_known(RecordKind kind) {
+    using enum RecordKind;
+    return (kind >= entry && kind <= retry) || (kind >= closed && kind <= moved);
+}
+
 std::uint32_t record_header_crc(SegmentId id, std::uint64_t offset, BytesView header) {
     std::array<Byte, 16> place;
     store_be(place.data(), id.value());
@@ -120,10 +125,8 @@ const char* decode_record_header(BytesView bytes, SegmentId id, std::uint64_t of
     if (load_be<std::uint32_t>(at + 44) != record_header_crc(id, offset, bytes)) {
         return "record header checksum mismatch";
     }
-    if (at[4] < static_cast<Byte>(RecordKind::entry) || at[4] > static_cast<Byte>(RecordKind::moved)) {
-        return "the record kind is unknown to this version";
-    }
     header.kind = static_cast<RecordKind>(at[4]);
+    if (!is_known(header.kind)) return "the record kind is unknown to this version";
     header.stream = at[5];
     header.length = load_be<std::uint32_t>(at + 8);
     header.payload_crc = load_be<std::uint32_t>(at + 12);

@@ -37,7 +37,6 @@ enum class RecordKind : std::uint8_t {
     entry = 1,
     set_aside = 2,
     retry = 3,
-    forget = 4,
     closed = 5,
     retry_one = 6,
     forget_one = 7,

@@ -58,7 +58,6 @@ class Balance {
         if (const auto entry = entry_in(record)) return add(header, *entry);
         const auto note = decode_set_aside(record.payload);
         if (header.kind == RecordKind::retry) rejected_.erase(header.scope);
-        if (header.kind == RecordKind::forget) forget(header.scope, EntryId(header.sequence));
         if (!note) return false;
         const EntryId id(note.value().sequence);
         if (header.kind == RecordKind::set_aside) rejected_[header.scope].emplace(id, note.value().reason);

@@ -13,7 +13,6 @@ Status Recovery::apply(Segment& segment, const Record& record) {
     const auto entries = index_.lock();
     auto& ledger = entries->ledger(stream_, header.scope);
     if (is_entry(header.kind) || header.kind == RecordKind::moved) return add_entry(*entries, ledger, segment, record);
-    if (header.kind == RecordKind::forget) return forget(*entries, ledger, EntryId(header.sequence));
     if (header.kind == RecordKind::retry) {
         entries->retry_all(ledger);
         return ok();

@@ -63,7 +63,7 @@ std::optional<routing::ClosedTable> closure_of(const OwedSchemaChange& change) {
 namespace {
 
 /// The name under which a confirmed removal is noted, stored and handed over like any other. No table's name has a
-/// slash, so earlier releases ignore it.
+/// slash.
 EmptiedTables::Name confirmed_name(std::string_view keyspace, std::string_view table) {
     return {std::string(keyspace), fmt::format("{}/confirmed", table)};
 }

@@ -12,7 +12,7 @@
 namespace penumbra::schema {
 
 /// The `statement` of a pending role change: `AS 'sender' ALTER ROLE app WITH HASHED PASSWORD = '…'`. That is no CQL,
-/// so an earlier release, which would not check the sender's rights, cannot run it.
+/// so only RoleReplay can run it, which checks the sender's rights.
 struct StoredRoleChange {
     std::string sender;
     std::string text;  ///< has no clear password

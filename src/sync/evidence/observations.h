@@ -28,7 +28,7 @@ struct Observation {
         future_cells_on_target = 6,
         key_only_rows = 7,  ///< the table has rows that may have a hidden TTL: see KeyOnlyRows
         cell_removal = 8,   ///< an application's write may have left a row without cells
-        /// The two kinds above are recorded since this time. Earlier releases did not record them.
+        /// The two kinds above are recorded since this time, so they say nothing about an older copy.
         records_key_only_rows = 9,
         guessed_markers_on_source = 10,
         marker_ttl = 11,   ///< something shows that key-only rows of the table expire

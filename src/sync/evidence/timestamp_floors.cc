@@ -18,7 +18,7 @@ constexpr std::int64_t kSecond = 1'000'000;
 constexpr auto kLeastLag = 2 * kSecond;
 constexpr auto kHighestFloor = 2 * TimestampFloors::kMostSkew;
 static_assert(kHighestFloor < RisingTimestamp::kMostAhead);
-/// Stands for the number of a slot. Earlier releases read it as slot 0.
+/// The shape of a stray timestamp that holds for every slot.
 constexpr std::string_view kAllSlots = "all";
 
 /// Nothing is known of a time that is far ahead, since the clock has been set back.

@@ -15,7 +15,7 @@ namespace penumbra::sync {
 
 namespace {
 
-/// Stands for tag::kReordered in the stored tags. Older releases give a delivered effect this tag anyway.
+/// Stands for tag::kReordered, which the stored byte has no room for. A reordered effect has tag::kCompares anyway.
 constexpr journal::Tags kStoredReordered = tag::kCompares;
 
 journal::Tags tags_of_effect(const Effect& effect) {
@@ -49,7 +49,7 @@ Result<journal::Tags> read_tags(BytesView whole) {
                                           (is_reordered ? tag::kReordered : 0));
     }
     if (is_batch_payload(payload)) return tag::kBatch;
-    if (is_list_write_payload(payload)) return tag::kAtRisk;  // Earlier releases stored no effect.
+    if (is_list_write_payload(payload)) return tag::kAtRisk;  // A failover cannot apply it without an effect.
     if (!is_resync_payload(payload)) return journal::Tags{0};
     // A range stands for writes that the journal had no room for.
     TRY(const auto request, decode_owed(payload));

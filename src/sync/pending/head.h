@@ -13,7 +13,7 @@
 namespace penumbra::sync {
 
 /// A payload may begin with a head: a kind, and fields as a run. A Footprint may follow it, or stand alone, in the same
-/// form. The rest is a payload that earlier releases can read.
+/// form. The rest is the payload of a write or a resync.
 struct Headed {
     BytesView head;  ///< with the Footprint; empty if there is neither
     BytesView rest;

@@ -11,15 +11,12 @@
 namespace penumbra::sync {
 
 // Layout (src/journal/README.md): kind u8, then
-//   1 statement, as it was written before rows were noted: keyspace, u16 count, count * (id, text, keyspace), frame to
-//     the end
 //   2 resync: keyspace, table, partition key to the end
-//   3 statement (no longer written): as 1, with u16 count, count * (keyspace, table, partition key) before the frame
 //   4 resync after a read at another level: u16 consistency of that, and then as 2
-//   5 statement that adds to lists (no longer written): as 3
 //   6 resync of a token range: keyspace, table, i64 start (exclusive), i64 end (inclusive)
 //   7 resync of a row: u16 consistency as in 4 or 0, keyspace, table, partition key, columns
-//   8 statement: as 3, with the columns after each partition key
+//   8 statement: keyspace, u16 count, count * (id, text, keyspace), u16 count, count * (keyspace, table,
+//     partition key, columns), frame to the end
 //   9 statement that adds to lists: as 8
 //  10 statement for both clusters, without an acceptance: as 8
 //  11 resync of a row that may end: as 7, with i64 seconds since 1970 at its end; its columns may be none
@@ -27,7 +24,7 @@ namespace penumbra::sync {
 //     probes as columns, frame as a run), then as 10 or 14 with its kind
 //  13 any of these as a run, then its effect (effect.cc)
 //  14 statement for both clusters, with an acceptance: as 8
-//  15, 16 a head before any of these (head.cc)
+//  15, 16, 17 a head before any of these (head.cc)
 // Columns are those of a clustering key: u16 count, count * value.
 // A string or byte run is a u32 length and its bytes. The frame is last and without a length: what is long is copied
 // once.
@@ -35,15 +32,12 @@ namespace penumbra::sync {
 namespace {
 
 enum class Kind : std::uint8_t {
-    statement_alone = 1,
     resync = 2,
-    statement = 3,
     read_first_resync = 4,
-    adds_to_lists = 5,
     range_resync = 6,
     row_resync = 7,
-    statement_of_rows = 8,
-    adds_to_lists_of_rows = 9,
+    statement = 8,
+    adds_to_lists = 9,
     statement_for_both = 10,
     ending_row_resync = 11,
     logged_batch = 12,
@@ -109,24 +103,19 @@ Result<Owed> decode_statement(Reader& in, Kind kind) {
         TRY(prepared.keyspace, read_text(in));
         owed.prepared.push_back(std::move(prepared));
     }
-    const bool of_rows = kind == Kind::statement_of_rows || kind == Kind::adds_to_lists_of_rows || is_for_both(kind);
     owed.for_both = is_for_both(kind);
-    // Every release has written the other kinds only after the primary's acknowledgement.
+    // The other kinds are written only after the primary's acknowledgement.
     if (kind != Kind::statement_for_both) owed.acceptance = StoredAcceptance::read();
-    owed.adds_to_lists = kind == Kind::adds_to_lists || kind == Kind::adds_to_lists_of_rows;
-    if (kind != Kind::statement_alone) {
-        TRY(const auto rows, in.u16());
-        for (std::uint16_t i = 0; i < rows; ++i) {
-            OwedResync order;
-            TRY(order.keyspace, read_text(in));
-            TRY(order.table, read_text(in));
-            TRY(const auto key, read_run(in));
-            order.partition_key = copy_of(key);
-            if (of_rows) {
-                TRY(order.clustering, read_columns(in));
-            }
-            owed.rows.push_back(std::move(order));
-        }
+    owed.adds_to_lists = kind == Kind::adds_to_lists;
+    TRY(const auto rows, in.u16());
+    for (std::uint16_t i = 0; i < rows; ++i) {
+        OwedResync order;
+        TRY(order.keyspace, read_text(in));
+        TRY(order.table, read_text(in));
+        TRY(const auto key, read_run(in));
+        order.partition_key = copy_of(key);
+        TRY(order.clustering, read_columns(in));
+        owed.rows.push_back(std::move(order));
     }
     owed.frame = copy_of(in.rest());
     if (owed.frame.empty()) return fail(Errc::malformed, "a pending statement has no frame");
@@ -281,7 +270,7 @@ OwedStatementWriter::OwedStatementWriter(Bytes& out, std::optional<Acceptance> a
     : out_(out) {
     ASSERT(acceptance || for_both == ForBoth::yes);
     Writer writer(out);
-    auto kind = adds_to_lists == AddsToLists::yes ? Kind::adds_to_lists_of_rows : Kind::statement_of_rows;
+    auto kind = adds_to_lists == AddsToLists::yes ? Kind::adds_to_lists : Kind::statement;
     if (for_both == ForBoth::yes) kind = acceptance ? Kind::accepted_for_both : Kind::statement_for_both;
     writer.u8(static_cast<std::uint8_t>(kind));
     write_run(writer, keyspace);
@@ -342,11 +331,8 @@ Result<Owed> decode_owed(BytesView payload) {
     Reader in(payload);
     TRY(const auto kind, in.u8());
     switch (static_cast<Kind>(kind)) {
-        case Kind::statement_alone:
         case Kind::statement:
         case Kind::adds_to_lists:
-        case Kind::statement_of_rows:
-        case Kind::adds_to_lists_of_rows:
         case Kind::statement_for_both:
         case Kind::accepted_for_both:
             return decode_statement(in, static_cast<Kind>(kind));
@@ -403,8 +389,7 @@ bool is_batch_payload(BytesView payload) {
 }
 
 bool is_list_write_payload(BytesView payload) {
-    const auto kind = payload.empty() ? Kind::statement : static_cast<Kind>(payload.front());
-    return kind == Kind::adds_to_lists || kind == Kind::adds_to_lists_of_rows;
+    return !payload.empty() && static_cast<Kind>(payload.front()) == Kind::adds_to_lists;
 }
 
 }  // namespace penumbra::sync

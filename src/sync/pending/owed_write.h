@@ -67,7 +67,7 @@ struct OwedStatement {
     std::vector<GuardedWrite> list_writes = {};  ///< add the list elements that those two frames omit
     /// Empty only with `for_both`. The write can then be sent only as its sender: see Senders.
     std::optional<Acceptance> acceptance = {};
-    DefaultTtls default_ttls = {};  ///< empty for the entries of earlier releases
+    DefaultTtls default_ttls = {};  ///< empty if the entry has no such head
 };
 
 using Owed = std::variant<OwedStatement, OwedResync>;

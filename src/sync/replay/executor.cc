@@ -299,11 +299,9 @@ Task<StepOutcome> Executor::abandon_batch(RunningStep step) {
     const auto appended = co_await append_batch_resyncs(&step.item(), &resyncs);
     for (const auto entry : *resyncs) context_.journal.release(entry);
     if (!appended) co_return outcome_of(appended.error());
-    log_.warn(
-        step.item().is_accepted
-            ? "a logged batch is not completed, because a TRUNCATE or DROP has come after it"
-            : "a logged batch of an earlier release is not completed, because its sender's permissions are unknown",
-        {kv("entry", step.item().id())});
+    log_.warn(step.item().is_accepted ? "a logged batch is not completed, because a TRUNCATE or DROP has come after it"
+                                      : "a logged batch is not completed, because its sender's permissions are unknown",
+              {kv("entry", step.item().id())});
     co_return StepOutcome{};
 }
 

@@ -36,7 +36,7 @@ std::optional<Step> await_statements(const ItemFacts& facts) {
 }
 
 Step batch_step(const Item& item, const ItemFacts& facts) {
-    // The batch of an earlier release does not show that its sender had the permissions.
+    // Penumbra's own user completes a batch, so its sender must have had the permissions.
     if (!item.is_accepted) return {Action::abandon_batch};
     if (facts.is_too_old)
         return reject_because(

@@ -65,7 +65,7 @@ TEST(OwedTtl, AWriteWithoutOneGetsNoLaterDefault) {
     EXPECT_EQ(added_to_insert("unknown", stored_ttl("unknown", 0)), " USING TTL 0");
     EXPECT_EQ(added_to_insert("t", stored_ttl("t", 0), SchemaState::changing), " USING TTL 0");
     EXPECT_EQ(added_to_insert("t", stored_ttl("t", 0)), "");
-    EXPECT_EQ(added_to_insert("t", {}, SchemaState::changing), "") << "an earlier release stored no default";
+    EXPECT_EQ(added_to_insert("t", {}, SchemaState::changing), "") << "the entry has no default";
 }
 
 TEST(OwedTtl, ATableWithoutDefaultStillHasItsNamedTtlShortened) {

@@ -33,22 +33,11 @@ TEST(OwedWrite, StatementsComeBack) {
     EXPECT_EQ(statement.frame, frame);
 }
 
-TEST(OwedWrite, StatementsOfAnOlderJournalHaveNoRows) {
-    const Bytes payload{1, 0, 0, 0, 1, 'k', 0, 0, 7, 7};
-    const auto statement = std::get<OwedStatement>(decode_owed(payload).value());
-    EXPECT_EQ(statement.keyspace, "k");
-    EXPECT_TRUE(statement.rows.empty());
-    EXPECT_EQ(statement.frame, (Bytes{7, 7}));
-}
-
-TEST(OwedWrite, StatementsOfAnOlderJournalNamePartitions) {
-    for (const Byte kind : {Byte{3}, Byte{5}}) {
-        const Bytes payload{kind, 0, 0, 0, 1, 'k', 0, 0, 0, 1, 0, 0, 0, 1,
-                            'k',  0, 0, 0, 1, 't', 0, 0, 0, 2, 5, 6, 7, 7};
-        const auto statement = std::get<OwedStatement>(decode_owed(payload).value());
-        EXPECT_EQ(statement.adds_to_lists, kind == 5);
-        EXPECT_EQ(statement.rows, (std::vector<OwedResync>{{"k", "t", {5, 6}}}));
-        EXPECT_EQ(statement.frame, (Bytes{7, 7}));
+TEST(OwedWrite, AnUnusedKindIsAnError) {
+    for (const Byte kind : Bytes{0, 1, 3, 5, 18}) {
+        const auto owed = decode_owed(Bytes{kind, 0, 0, 0, 1, 'k', 0, 0, 0, 0, 7, 7});
+        ASSERT_FALSE(owed);
+        EXPECT_EQ(owed.error().what, "a pending write has the unknown kind " + std::to_string(kind));
     }
 }
 
@@ -105,7 +94,7 @@ TEST(OwedWrite, AStatementForBothClustersSaysSo) {
     EXPECT_EQ(statement.frame, Bytes{9});
 }
 
-TEST(OwedWrite, AStatementForBothClustersOfAnEarlierReleaseHasNoAcceptance) {
+TEST(OwedWrite, AStatementForBothClustersMayLackItsAcceptance) {
     Bytes out;
     encode_owed_statement(std::nullopt, "ks", {}, {{"ks", "t", {1}}}, Bytes{9}, out, AddsToLists::no, ForBoth::yes);
     EXPECT_EQ(out[0], 10);

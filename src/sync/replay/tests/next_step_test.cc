@@ -184,7 +184,7 @@ TEST_F(NextStepTest, ALoggedBatch) {
     check({
         {"new", batch, {}, {.late_window = Seconds(10)}, {Action::complete_batch}},
         {"completed", batch, sent, {}, {Action::acknowledge}},
-        {"of an earlier release", with(batch, &Item::is_accepted, false), {}, {}, {Action::abandon_batch}},
+        {"without an acceptance", with(batch, &Item::is_accepted, false), {}, {}, {Action::abandon_batch}},
         {"too old", batch, {}, {.is_too_old = true}, rejects("logged batch")},
         {"overtaken", batch, {}, {.is_overtaken = true}, {Action::abandon_batch}},
         {"young lists", with_lists, {}, {.age = Seconds(1), .late_window = Seconds(10)}, for_later},

@@ -88,7 +88,7 @@ TEST_F(ReplayerFateTest, AWriteWithoutAnAcceptanceOrASenderIsResynced) {
     EXPECT_TRUE(source.sent_at.empty() && target.sent_at.empty());
 }
 
-TEST_F(ReplayerFateTest, ALoggedBatchOfAnEarlierReleaseIsResynced) {
+TEST_F(ReplayerFateTest, ALoggedBatchWithoutAnAcceptanceIsResynced) {
     enter(routing::Phase::shadow_sync);
     Bytes frame, payload;
     cql::encode_query(frame, {}, "INSERT INTO app.rows (k, v) VALUES (4, 1)", {});
