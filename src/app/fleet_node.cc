@@ -14,6 +14,7 @@
 #include "member/founding.h"
 #include "member/late_write_call.h"
 #include "member/lease_codec.h"
+#include "upgrade/files/directory.h"
 
 namespace penumbra::app {
 
@@ -54,6 +55,7 @@ Result<std::unique_ptr<FleetNode>> FleetNode::open(const Settings& settings, con
     }
 
     TRY(place.fleet_directory, storage::StateDirectory::open(place.directory));
+    TRY(upgrade::upgrade_files(*place.fleet_directory, upgrade::Proxy::member));
     TRY(const auto self, member::member_id(*place.fleet_directory));
     TRY(member::found_fleet_again(place, self));
     return std::make_unique<FleetNode>(tls, std::move(place), self, settings.worker());

@@ -28,6 +28,7 @@
 #include "member/founding.h"
 #include "proxy/ddl/schema_events.h"
 #include "storage/file_system.h"
+#include "upgrade/files/directory.h"
 
 namespace penumbra::app {
 
@@ -93,7 +94,9 @@ Status Server::open_state() {
     if (!settings_.fleet_address().empty()) {
         TRY(fleet_, FleetNode::open(settings_, tls_, place_));
     } else {
-        TRY(auto store, control::StateStore::open(place_));
+        TRY(const std::shared_ptr locked, storage::StateDirectory::open(directory_));
+        TRY(upgrade::upgrade_files(*locked, upgrade::Proxy::single));
+        TRY(auto store, control::StateStore::open(place_, locked));
         store_.emplace(std::move(store));
         store_->when_lost([this](const Error& why) { control_.post([this, why] { end_without_state(why); }); });
     }

@@ -8,13 +8,15 @@ namespace penumbra::schema {
 
 namespace {
 
-constexpr int kVersion = 1;
+constexpr std::int64_t kLedgerFormat = 2;
 constexpr auto* kTables =
     "CREATE TABLE changes (id INTEGER PRIMARY KEY, cluster TEXT NOT NULL, statement TEXT NOT NULL, "
     "keyspace TEXT NOT NULL, at INTEGER NOT NULL, state TEXT NOT NULL, error TEXT NOT NULL, "
-    "primary_table TEXT NOT NULL, other_table TEXT NOT NULL);"
+    "primary_table TEXT NOT NULL, other_table TEXT NOT NULL, creator TEXT NOT NULL DEFAULT '');"
     "CREATE TABLE tables (cluster TEXT NOT NULL, keyspace TEXT NOT NULL, name TEXT NOT NULL, identity TEXT NOT NULL, "
-    "PRIMARY KEY (cluster, keyspace, name)) WITHOUT ROWID;";
+    "PRIMARY KEY (cluster, keyspace, name)) WITHOUT ROWID;"
+    "CREATE TABLE removals (keyspace TEXT NOT NULL, name TEXT NOT NULL, at INTEGER NOT NULL, "
+    "PRIMARY KEY (keyspace, name));";
 
 Result<routing::Side> side_named(std::string_view name) {
     for (const auto side : {routing::Side::source, routing::Side::target}) {
@@ -68,16 +70,6 @@ Status write_change(storage::Database& db, const OwedSchemaChange& change) {
         .run();
 }
 
-/// The column is optional in format 1. An earlier release names its columns, and so still reads and writes the file.
-Status add_creator_column(storage::Database& db) {
-    {
-        auto column = db.query("SELECT 1 FROM pragma_table_info('changes') WHERE name = 'creator'");
-        TRY(const bool exists, column.step());
-        if (exists) return ok();
-    }
-    return db.execute("ALTER TABLE changes ADD COLUMN creator TEXT NOT NULL DEFAULT ''");
-}
-
 Result<SeenTable> read_table(const Query& query) {
     TRY(const auto side, side_named(query.text(0)));
     return SeenTable{side, query.text(1), query.text(2), query.text(3)};
@@ -101,19 +93,8 @@ Result<Removal> read_removal(const Query& query) {
     return Removal{{query.text(0), query.text(1)}, query.integer(2)};
 }
 
-Result<std::vector<Removal>> read_removals(storage::Database& db) {
-    auto table = db.query("SELECT 1 FROM sqlite_master WHERE name = 'removals'");
-    TRY(const bool exists, table.step());
-    if (!exists) return std::vector<Removal>();
-    return read_all(db.query("SELECT keyspace, name, at FROM removals"), read_removal);
-}
-
 Status write_removal(storage::Database& db, const Removal& removal) {
     TRY(auto transaction, db.begin());
-    // The table is optional in format 1, so an earlier release still opens the file.
-    TRY(db.execute(
-        "CREATE TABLE IF NOT EXISTS removals (keyspace TEXT NOT NULL, name TEXT NOT NULL, at INTEGER NOT NULL, "
-        "PRIMARY KEY (keyspace, name))"));
     auto insert = db.query(
         "INSERT INTO removals VALUES (?, ?, ?) ON CONFLICT (keyspace, name) DO UPDATE SET at = max(at, excluded.at)");
     TRY(insert.bind(removal.object.keyspace).bind(removal.object.name).bind(removal.at).run());
@@ -126,26 +107,7 @@ Status write_removal(storage::Database& db, const Removal& removal) {
 }  // namespace
 
 Result<std::unique_ptr<SchemaLedger>> SchemaLedger::open(const std::filesystem::path& directory) {
-    const auto file = directory / "schema.db";
-    TRY(auto db, storage::Database::open(file));
-    int version = 0;
-    {
-        auto query = db.query("PRAGMA user_version");
-        TRY(const bool row, query.step());
-        if (row) version = static_cast<int>(query.integer(0));
-    }
-    if (version > kVersion) {
-        return fail(Errc::unsupported,
-                    fmt::format("{} was written by a newer penumbra (format version {}; this version supports {})",
-                                file.string(), version, kVersion));
-    }
-    if (version == 0) {
-        TRY(auto transaction, db.begin());
-        TRY(db.execute(kTables));
-        TRY(db.execute(fmt::format("PRAGMA user_version = {}", kVersion)));
-        TRY(transaction.commit());
-    }
-    TRY(add_creator_column(db));
+    TRY(auto db, storage::Database::open_in_format(directory / "schema.db", kLedgerFormat, kTables));
     return std::unique_ptr<SchemaLedger>(new SchemaLedger(std::move(db)));
 }
 
@@ -178,7 +140,7 @@ Task<Status> SchemaLedger::put_tables(std::vector<SeenTable> tables) {
 }
 
 Task<Result<std::vector<Removal>>> SchemaLedger::removals() {
-    return worker_.run([this] { return read_removals(db_); });
+    return worker_.run([this] { return read_all(db_.query("SELECT keyspace, name, at FROM removals"), read_removal); });
 }
 
 Task<Status> SchemaLedger::put_removal(Removal removal) {

@@ -139,6 +139,29 @@ Result<Database> Database::open(const std::filesystem::path& file) {
     return db;
 }
 
+Result<Database> Database::open_in_format(const std::filesystem::path& file, std::int64_t format, const char* schema) {
+    TRY(auto db, open(file));
+    TRY(const auto found, db.number("PRAGMA user_version"));
+    if (found == 0) {
+        TRY(auto transaction, db.begin());
+        TRY(db.execute(fmt::format("{} PRAGMA user_version = {}", schema, format)));
+        TRY(transaction.commit());
+    } else if (found != format) {
+        return fail(
+            Errc::unsupported,
+            fmt::format("{} has format {}, and this penumbra reads format {}. {}", file.native(), found, format,
+                        found > format ? "Start the newer penumbra that wrote it"
+                                       : "Remove the file `format` beside it, so that the next start upgrades it"));
+    }
+    return db;
+}
+
+Result<std::int64_t> Database::number(std::string_view sql) {
+    auto rows = query(sql);
+    TRY(const bool has_row, rows.step());
+    return has_row ? rows.integer(0) : 0;
+}
+
 Database::Query Database::query(std::string_view sql) {
     sqlite3_stmt* statement = nullptr;
     const int code = sqlite3_prepare_v2(db_.get(), sql.data(), static_cast<int>(sql.size()), &statement, nullptr);

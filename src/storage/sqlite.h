@@ -59,10 +59,14 @@ class Database {
 
     /// Makes it where it is missing, with mode 0600.
     static Result<Database> open(const std::filesystem::path& file);
+    /// Runs `schema` in a new file, and refuses a file whose `user_version` is not `format`.
+    static Result<Database> open_in_format(const std::filesystem::path& file, std::int64_t format, const char* schema);
     /// Somebody else's, of whom we take nothing: for a look while a process has it.
     static Result<Database> open_to_read(const std::filesystem::path& file);
 
     Query query(std::string_view sql);
+    /// The first column of the first row. It is 0 for NULL, and if there is no row.
+    Result<std::int64_t> number(std::string_view sql);
     /// Any number of statements without markers and rows.
     Status execute(const std::string& sql);
     Result<Transaction> begin();

@@ -4,12 +4,9 @@
 #include <cerrno>
 #include <fstream>
 
-#include "storage/file_system.h"
-
 namespace penumbra::storage {
 
-Status write_whole(const std::filesystem::path& file, std::string_view text) {
-    auto& files = FileSystem::system();
+Status write_whole(const std::filesystem::path& file, std::string_view text, FileSystem& files) {
     auto fresh = file;
     fresh += ".new";
     TRY(const auto written, files.create(fresh));

@@ -39,9 +39,6 @@ std::size_t ring_bytes(std::uint32_t limit) {
 std::string name_of_rings(const std::string& run) {
     return "/penumbra-writes-2-" + run;
 }
-std::string name_of_counters(const std::string& run) {
-    return "/penumbra-writes-1-" + run;
-}
 
 /// 0 if the memory belongs to another user.
 std::size_t size_of_own(int fd) {
@@ -54,7 +51,6 @@ std::size_t size_of_own(int fd) {
 Result<std::unique_ptr<WriteMemory>> WriteMemory::create_shared(const StateDirectory& directory, Limits limits) {
     // Only a crash leaves one.
     ::shm_unlink(name_of_rings(directory.previous_run()).c_str());
-    ::shm_unlink(name_of_counters(directory.previous_run()).c_str());
     const auto name = name_of_rings(directory.run());
     std::unique_ptr<WriteMemory> created(new WriteMemory());
     created->fd_ = ::shm_open(name.c_str(), O_RDWR | O_CREAT | O_EXCL, 0600);
@@ -85,23 +81,6 @@ std::unique_ptr<const WriteMemory> WriteMemory::of_previous(const StateDirectory
     const std::uint32_t rings = reinterpret_cast<const Header*>(left->memory_.data())->rings;
     if (rings == 0 || rings != left->rings_.size()) return nullptr;
     return left;
-}
-
-std::optional<std::set<std::uint32_t>> WriteMemory::open_scopes_of_previous(const StateDirectory& directory) {
-    const int fd = ::shm_open(name_of_counters(directory.previous_run()).c_str(), O_RDONLY, 0);
-    if (fd < 0) return std::nullopt;
-    const auto size = static_cast<off_t>(size_of_own(fd));
-    std::set<std::uint32_t> open;
-    std::array<std::uint32_t, RecordedWrite::kScopes> shard{};
-    off_t read = 0;
-    for (; read < size && ::pread(fd, shard.data(), sizeof(shard), read) == sizeof(shard); read += sizeof(shard)) {
-        for (std::uint32_t scope = 0; scope < shard.size(); ++scope) {
-            if (shard[scope] != 0) open.insert(scope);
-        }
-    }
-    ::close(fd);
-    if (read == 0 || read != size) return std::nullopt;
-    return open;
 }
 
 WriteMemory::~WriteMemory() {

@@ -5,8 +5,6 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
-#include <optional>
-#include <set>
 #include <span>
 #include <string>
 #include <vector>
@@ -40,8 +38,6 @@ class WriteMemory {
     static Result<std::unique_ptr<WriteMemory>> create_private(Limits limits);
     /// What the process that had `directory` before this one has left, or null. Only for reading.
     static std::unique_ptr<const WriteMemory> of_previous(const StateDirectory& directory);
-    /// An earlier release left only the scopes with open writes, modulo RecordedWrite::kScopes.
-    static std::optional<std::set<std::uint32_t>> open_scopes_of_previous(const StateDirectory& directory);
     ~WriteMemory();
     WriteMemory(const WriteMemory&) = delete;
 

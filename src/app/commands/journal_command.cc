@@ -21,6 +21,7 @@
 #include "journal/inspect.h"
 #include "sync/pending/item.h"
 #include "sync/pending/owed_picture.h"
+#include "upgrade/files/directory.h"
 
 namespace penumbra::app {
 
@@ -259,6 +260,11 @@ int run_journal(const std::vector<std::string>& args, std::ostream& out, std::os
     if (!asked) {
         err << fmt::format("penumbra: {}\nTry `penumbra journal --help`.\n", asked.error().what);
         return 2;
+    }
+    // Every known format has the same journal, so this needs no upgrade.
+    if (const auto format = upgrade::check_directory_format(asked.value().state); !format) {
+        err << fmt::format("penumbra: {}\n", format.error().what);
+        return 1;
     }
     const auto found = journal::inspect(asked.value().state / "journal");
     if (!found) {

@@ -53,7 +53,7 @@ Result<bool> check_journal(const StatePlace& place, const RoutingState& state, c
                             to_string(place), other_journal));
 }
 
-/// `last` has the partitions of the unfinished writes, or else their scopes or their tables, or nothing.
+/// `last` has the partitions of the unfinished writes, or else their tables, or nothing.
 Status record_crash(const OpenPlace& opened, const TableRecords& tables, const sync::LastWrites& last,
                     bool lacks_journal) {
     auto open_tables = last.unfinished ? sync::TableKeys()
@@ -69,8 +69,6 @@ Status record_crash(const OpenPlace& opened, const TableRecords& tables, const s
     opened.migrations->update_all(batch, [&](Migration& migration) {
         if (lacks_journal)
             apply(migration, event::WritesLost{"the journal of another proxy may have had pending writes"}, now);
-        const auto number = migration.id.value() % sync::RecordedWrite::kScopes;
-        if (last.unfinished_scopes && !last.unfinished_scopes->contains(number)) return;
         constexpr auto kWhy = "penumbra did not shut down cleanly, so a request may have reached only one cluster";
         apply(migration, event::WriterDied{kWhy, unfinished.of(migration.id, migration.scope)}, now);
     });

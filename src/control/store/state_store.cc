@@ -190,9 +190,9 @@ std::string to_string(const StatePlace& place) {
     return path.has_filename() ? path.string() : path.parent_path().string();
 }
 
-Result<StateStore> StateStore::open(const StatePlace& place) {
+Result<StateStore> StateStore::open(const StatePlace& place, const std::shared_ptr<storage::StateDirectory>& locked) {
     const auto open_once = [&]() -> Result<StateStore> {
-        auto directory = place.fleet_directory;
+        auto directory = locked ? locked : place.fleet_directory;
         if (!directory) {
             TRY(directory, storage::StateDirectory::open(place.directory));
         }

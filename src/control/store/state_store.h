@@ -58,7 +58,9 @@ class StateStore {
     /// the last process did not end in good order, every verify in it is outdated: requests that were under way may be
     /// on one cluster only.
     /// On a full etcd, open() and mark_interrupted() succeed. Other writes fail (etcd::is_full) until there is room.
-    static Result<StateStore> open(const StatePlace& place);
+    /// `locked` is the place's directory, if a single process has locked it already.
+    static Result<StateStore> open(const StatePlace& place,
+                                   const std::shared_ptr<storage::StateDirectory>& locked = {});
     static Result<StateStore> open(const std::filesystem::path& directory) { return open(StatePlace{directory}); }
     /// Takes all of a state into etcd, or back into its directory; both have that directory. Errc::conflict when `to`
     /// has a state. One that was cut off is taken up by the next call; until then neither place opens. The number of

@@ -68,7 +68,7 @@ LoginVerifiers::LoginVerifiers(const std::filesystem::path& directory, const Clo
 void LoginVerifiers::load_confirmations() {
     std::ifstream in(directory_ / kConfirmationsFile);
     std::string state;
-    if (!(in >> state)) return;  // Earlier releases have no such file.
+    in >> state;
     for (auto& [user, verifier] : verifiers_) verifier.is_confirmed = false;
     for (std::string user, fingerprint; in >> user >> fingerprint;) {
         const auto found = verifiers_.find(user);

@@ -23,16 +23,6 @@ bool may_have_password(const PreparedText& text) {
     return text.statement->kind == cql::StatementKind::access_control;
 }
 
-/// Leaves no trace of these statements in free pages or in the write-ahead log.
-Status wipe_statements(storage::Database& database, const std::vector<std::int64_t>& numbers) {
-    TRY(auto transaction, database.begin());
-    for (const auto number : numbers) {
-        TRY(database.query("DELETE FROM statements WHERE number = ?").bind(number).run());
-    }
-    TRY(transaction.commit());
-    return database.execute("VACUUM; PRAGMA wal_checkpoint(TRUNCATE);");
-}
-
 }  // namespace
 
 PreparedStore::PreparedStore(const std::filesystem::path& directory, PreparedRegistry& registry, Limits limits)
@@ -65,17 +55,15 @@ Status PreparedStore::load(const std::filesystem::path& file, PreparedRegistry& 
     database_.emplace(std::move(opened));
     TRY(database_->execute(kSchema));
     bytes_ = loaded_ = 0;
-    std::vector<std::int64_t> secrets;  // Earlier releases stored role statements.
-    auto rows = database_->query("SELECT keyspace, told, text, number FROM statements ORDER BY number");
+    auto rows = database_->query("SELECT keyspace, told, text FROM statements ORDER BY number");
     for (;;) {
         TRY(const bool more, rows.step());
-        if (!more) return secrets.empty() ? ok() : wipe_statements(*database_, secrets);
+        if (!more) return ok();
         TRY(const auto told, from_hex(rows.text(1)));
         cql::Md5 columns{};
         if (told.size() != columns.size()) return fail(Errc::corrupt, "a digest has the wrong length");
         std::ranges::copy(told, columns.begin());
         const auto text = std::make_shared<const PreparedText>(rows.text(2), rows.text(0), columns);
-        if (may_have_password(*text)) secrets.push_back(rows.integer(3));
         bytes_ += size_of(*text);
         registry.add(text);
         ++loaded_;

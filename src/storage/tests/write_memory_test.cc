@@ -2,6 +2,7 @@
 
 #include <array>
 #include <filesystem>
+#include <set>
 
 #include <fcntl.h>
 #include <gtest/gtest.h>
@@ -105,22 +106,6 @@ TEST_F(WriteMemoryDeathTest, DeferredRunsHandTheMemoryOnButNotToACopy) {
     std::filesystem::copy(path_, parent_.path() / "copy");
     EXPECT_FALSE(restart(parent_.path() / "copy"));
     EXPECT_EQ(restart(path_), (std::vector{write_of(1, 1), kLargest}));
-}
-
-TEST(WriteMemory, TheCountersOfAnEarlierReleaseAreReadAndRemoved) {
-    const testing::TempDirectory parent;
-    const auto name = "/penumbra-writes-1-" + StateDirectory::open(parent.path()).value()->run();
-    std::vector<std::uint32_t> counters(std::size_t{2} * 8192);
-    counters[3] = 1;
-    counters[8192 + 5] = 1U << 31U;
-    const int fd = ::shm_open(name.c_str(), O_RDWR | O_CREAT | O_EXCL, 0600);
-    ASSERT_EQ(::write(fd, counters.data(), 4 * counters.size()), 65'536);
-    ::close(fd);
-
-    const auto directory = StateDirectory::open(parent.path()).value();
-    EXPECT_EQ(WriteMemory::open_scopes_of_previous(*directory), (std::set{3U, 5U}));
-    EXPECT_TRUE(WriteMemory::create_shared(*directory, std::array{4U}));
-    EXPECT_FALSE(WriteMemory::open_scopes_of_previous(*directory));
 }
 
 }  // namespace

@@ -77,7 +77,6 @@ LastWrites LastWrites::of_previous(const storage::StateDirectory& directory) {
     auto stored = read_last_writes(directory);
     auto last = stored ? std::move(stored).value() : LastWrites();
     if (const auto memory = storage::WriteMemory::of_previous(directory)) read_left_memory(*memory, last);
-    last.unfinished_scopes = storage::WriteMemory::open_scopes_of_previous(directory);
     return last;
 }
 

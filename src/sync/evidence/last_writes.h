@@ -18,8 +18,6 @@ struct LastWrites {
     std::optional<AnnouncedTables> tables;
     /// The writes that may be on only one cluster.
     std::optional<std::vector<RecordedWrite>> unfinished;
-    /// Their scopes, if an earlier release has left only those.
-    std::optional<std::set<std::uint32_t>> unfinished_scopes;
     std::array<UnsyncedWrites, 2> unsynced;  ///< by Side
 
     /// Blocks on the disk.

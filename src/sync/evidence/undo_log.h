@@ -31,7 +31,7 @@ struct UndoEntry {
     /// A pending write may account for the value: an update that the shadow's counter lacked, or a failed write that
     /// only the shadow applied. For an absence it means that the shadow may simply have missed the write.
     bool includes_pending = false;
-    std::string table_id = {};  ///< on the cluster that was the primary; empty in entries of earlier releases
+    std::string table_id = {};  ///< on the cluster that was the primary; empty if it is not known
     bool is_absence = false;
 
     /// The statement with the remaining TTL. Empty if the value has expired.
@@ -70,8 +70,9 @@ class UndoLog {
     UndoLog(storage::Database db, Limits limits) : db_(std::move(db)), limits_(limits) {}
     Status expire();
     Result<std::int64_t> insert(routing::ScopeId scope, const std::vector<UndoEntry>& entries, Need need);
-    Status insert_entry(routing::ScopeId scope, const UndoEntry& entry, std::int64_t now);
-    Status add_expiry(const UndoEntry& entry);
+    Status insert_entry(routing::ScopeId scope, const UndoEntry& entry, std::int64_t now,
+                        std::optional<std::int64_t> expendable_total);
+    Status insert_expendable(routing::ScopeId scope, const UndoEntry& entry, std::int64_t now);
     Result<bool> has_room(routing::ScopeId scope, Need need);
     Status check_room(routing::ScopeId scope, Need need);
     Result<std::vector<UndoEntry>> select(routing::ScopeId scope, std::int64_t after, std::size_t limit);

@@ -49,23 +49,15 @@ TEST_F(PreparedStoreTest, ARestartKnowsWhatWasPrepared) {
     }
 }
 
-TEST_F(PreparedStoreTest, APasswordThatAnEarlierReleaseStoredLeavesTheDisk) {
-    PreparedRegistry earlier(100);
-    {
-        const PreparedStore store(directory, earlier);
-        earlier.add(text("SELECT v FROM t WHERE k = ?", "one"));
-        earlier.add(text("SELECT w FROM t WHERE k = ?", "one"));
-    }
-    ASSERT_TRUE(storage::Database::open(directory / "prepared.db")
-                    .value()
-                    .execute("UPDATE statements SET text = 'ALTER ROLE app WITH PASSWORD = $$hunter2$$' "
-                             "WHERE number = 1"));
+TEST_F(PreparedStoreTest, ARoleStatementIsNotStored) {
     {
         PreparedRegistry registry(100);
         const PreparedStore store(directory, registry);
-        for (const auto& file : std::filesystem::directory_iterator(directory))
-            EXPECT_EQ(storage::read_whole(file.path()).value().find("hunter2"), std::string::npos) << file.path();
+        registry.add(text("ALTER ROLE app WITH PASSWORD = 'hunter2'", "one"));
+        registry.add(text("SELECT w FROM t WHERE k = ?", "one"));
     }
+    for (const auto& file : std::filesystem::directory_iterator(directory))
+        EXPECT_FALSE(storage::read_whole(file.path()).value().contains("hunter2")) << file.path();
     PreparedRegistry registry(100);
     EXPECT_EQ(PreparedStore(directory, registry).loaded(), 1U);
 }

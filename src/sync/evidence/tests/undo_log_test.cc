@@ -51,7 +51,7 @@ TEST_F(UndoLogTest, KeepsEntriesOverARestartUntilTheirRetentionEnds) {
     EXPECT_TRUE(list().empty());
 }
 
-TEST_F(UndoLogTest, AbsencesMakeRoomUnlessConfirmedAndAreHiddenFromEarlierReleases) {
+TEST_F(UndoLogTest, AbsencesMakeRoomUnlessConfirmed) {
     open();
     const routing::ScopeId scope(1);
     const auto save_absences = [&](std::size_t count) {
@@ -71,12 +71,6 @@ TEST_F(UndoLogTest, AbsencesMakeRoomUnlessConfirmedAndAreHiddenFromEarlierReleas
     EXPECT_TRUE(kept[0].is_absence && !kept[0].includes_pending);
     EXPECT_FALSE(kept.at(1).is_absence);
 
-    auto file = storage::Database::open(directory.path() / "undo.db").value();
-    {
-        auto visible = file.query("SELECT count(*) FROM entries WHERE scope >= 0");
-        ASSERT_TRUE(visible.step().value());
-        EXPECT_EQ(visible.integer(0), 1);
-    }
     ASSERT_TRUE(loop.run<Result<std::int64_t>>([&] { return undo->remove(scope, 1, INT64_MAX); }));
     EXPECT_TRUE(list().empty());
 }
