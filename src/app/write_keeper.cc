@@ -132,8 +132,9 @@ Task<void> WriteKeeper::announce() {
             if (stored) announced_ = wanted;
             if (!stored && removed) announced_.reset();
             file_changed_.notify();
-            if (std::uint64_t dropped = 0; !stored && failures_.pass(Shard::here().now(), dropped))
-                log_.warn("cannot store the written tables; retrying", {kv("error", stored.error())});
+            if (!stored)
+                log_.limited(failures_, Shard::here().now())
+                    .warn("cannot store the written tables; retrying", {kv("error", stored.error())});
         }
         for (const auto id : Ids(requested_)) {
             if (announced_ && !announced_->contains(id)) continue;

@@ -1,6 +1,7 @@
 #include "base/log.h"
 
 #include <algorithm>
+#include <utility>
 
 #include <spdlog/sinks/stdout_sinks.h>
 #include <spdlog/spdlog.h>
@@ -72,6 +73,16 @@ void append_value(fmt::memory_buffer& out, std::string_view value) {
     append_quoted(out, value);
 }
 
+void append_pair(fmt::memory_buffer& out, const Kv& pair) {
+    if (chosen_format == LogFormat::json) {
+        fmt::format_to(std::back_inserter(out), R"(,"{}":)", pair.key);
+        append_quoted(out, pair.value);
+    } else {
+        fmt::format_to(std::back_inserter(out), " {}=", pair.key);
+        append_value(out, pair.value);
+    }
+}
+
 }  // namespace
 
 void Log::set_level(LogLevel level) {
@@ -85,7 +96,7 @@ void set_log_format(LogFormat format) {
                        spdlog::pattern_time_type::utc);
 }
 
-void Log::write(LogLevel level, std::string_view sentence, std::initializer_list<Kv> kvs) const {
+void Log::write(LogLevel level, std::string_view sentence, std::initializer_list<Kv> kvs, const Kv* last) const {
     if (!sink().should_log(spd_level(level))) return;
     fmt::memory_buffer line;
     if (chosen_format == LogFormat::json) {
@@ -93,30 +104,27 @@ void Log::write(LogLevel level, std::string_view sentence, std::initializer_list
         append_quoted(line, component_);
         line.append(std::string_view(R"(,"message":)"));
         append_quoted(line, sentence);
-        for (const auto& pair : kvs) {
-            fmt::format_to(std::back_inserter(line), R"(,"{}":)", pair.key);
-            append_quoted(line, pair.value);
-        }
-        sink().log(spd_level(level), "{}", std::string_view(line.data(), line.size()));
-        return;
+    } else {
+        fmt::format_to(std::back_inserter(line), "{}: {}", component_, sentence);
     }
-    fmt::format_to(std::back_inserter(line), "{}: {}", component_, sentence);
-    for (const auto& pair : kvs) {
-        fmt::format_to(std::back_inserter(line), " {}=", pair.key);
-        append_value(line, pair.value);
-    }
+    for (const auto& pair : kvs) append_pair(line, pair);
+    if (last != nullptr) append_pair(line, *last);
     sink().log(spd_level(level), "{}", std::string_view(line.data(), line.size()));
 }
 
-bool LogLimit::pass(SteadyTime now, std::uint64_t& dropped) {
-    if (now < next_) {
-        ++held_;
-        return false;
+LimitedLog Log::limited(LogLimit& limit, SteadyTime now) const {
+    if (now < limit.next_) {
+        ++limit.held_;
+        return {nullptr, 0};
     }
-    dropped = held_;
-    held_ = 0;
-    next_ = now + interval_;
-    return true;
+    limit.next_ = now + limit.interval_;
+    return {this, std::exchange(limit.held_, 0)};
+}
+
+void LimitedLog::write(LogLevel level, std::string_view sentence, std::initializer_list<Kv> kvs) const {
+    if (log_ == nullptr) return;
+    const auto more = kv("more", more_);
+    log_->write(level, sentence, kvs, &more);
 }
 
 }  // namespace penumbra

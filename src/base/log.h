@@ -31,6 +31,9 @@ Kv kv(std::string_view key, const T& value) {
     }
 }
 
+class LimitedLog;
+class LogLimit;
+
 /// The log of one component. Cheap to copy; safe on any thread. A line is a sentence plus key=value pairs.
 class Log {
   public:
@@ -52,23 +55,54 @@ class Log {
         write(LogLevel::error, sentence, kvs);
     }
 
+    /// The log for one line that `limit` may hold back: `log.limited(limit, now).warn(...)`.
+    [[nodiscard]] LimitedLog limited(LogLimit& limit, SteadyTime now) const;
+
     /// For the whole process. Lines go to standard error.
     static void set_level(LogLevel level);
 
   private:
-    void write(LogLevel level, std::string_view sentence, std::initializer_list<Kv> kvs) const;
+    friend class LimitedLog;
+    void write(LogLevel level, std::string_view sentence, std::initializer_list<Kv> kvs,
+               const Kv* last = nullptr) const;
 
     std::string component_;
+};
+
+/// Writes one line, unless its limit holds it back. The line ends with `more`, the number of lines held back before it.
+/// The hot path tests this object first, so that it formats no values for a line that is held back.
+class LimitedLog {
+  public:
+    explicit operator bool() const { return log_ != nullptr; }
+
+    void info(std::string_view sentence, std::initializer_list<Kv> kvs = {}) const {
+        write(LogLevel::info, sentence, kvs);
+    }
+    void warn(std::string_view sentence, std::initializer_list<Kv> kvs = {}) const {
+        write(LogLevel::warn, sentence, kvs);
+    }
+    void error(std::string_view sentence, std::initializer_list<Kv> kvs = {}) const {
+        write(LogLevel::error, sentence, kvs);
+    }
+
+  private:
+    friend class Log;
+    LimitedLog(const Log* log, std::uint64_t more) : log_(log), more_(more) {}
+    void write(LogLevel level, std::string_view sentence, std::initializer_list<Kv> kvs) const;
+
+    const Log* log_;  ///< null if the line is held back
+    std::uint64_t more_;
 };
 
 /// Lets a line that a peer can trigger through at most once per interval, and counts what it held back. One shard.
 class LogLimit {
   public:
     explicit LogLimit(Nanos interval = std::chrono::seconds(1)) : interval_(interval) {}
-    /// True when the caller may log now; `dropped` is how many were held back since the last time.
-    bool pass(SteadyTime now, std::uint64_t& dropped);
+    /// Lets the next line through, however early it comes.
+    void reopen() { next_ = SteadyTime::min(); }
 
   private:
+    friend class Log;
     Nanos interval_;
     SteadyTime next_ = SteadyTime::min();
     std::uint64_t held_ = 0;

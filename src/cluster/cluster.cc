@@ -130,12 +130,13 @@ Task<void> Cluster::watch(Cluster* self) {
         if (!loaded) {
             if (self->stop_.requested()) break;
             if (!away_since) away_since = self->control_.now();
-            std::uint64_t more = 0;
             if (loaded.error().code != Errc::conflict) self->stranger_.reset();
             const bool has_new_cause = is_lasting(loaded.error()) && self->why_not_ != loaded.error().what;
-            if (!self->is_retired_ && (limit.pass(self->control_.now(), more) || has_new_cause)) {
-                self->log_.warn("no control connection; retrying",
-                                {kv("cluster", self->name()), kv("error", loaded.error().what), kv("more", more)});
+            if (has_new_cause) limit.reopen();
+            if (!self->is_retired_) {
+                self->log_.limited(limit, self->control_.now())
+                    .warn("no control connection; retrying",
+                          {kv("cluster", self->name()), kv("error", loaded.error().what)});
             }
             self->why_not_ = loaded.error().what;
             if (is_lasting(loaded.error())) self->first_load_.set(fail(loaded.error()));
@@ -168,8 +169,9 @@ Task<void> Cluster::follow_events() {
     LogLimit limit(std::chrono::minutes(1));
     // A node that stalls keeps its connection, and sends no event twice.
     const auto must_retry = [&](std::string_view message, const Status& loaded) {
-        if (std::uint64_t more = 0; !loaded && limit.pass(control_.now(), more))
-            log_.warn(message, {kv("cluster", name()), kv("error", loaded.error().what), kv("more", more)});
+        if (!loaded)
+            log_.limited(limit, control_.now())
+                .warn(message, {kv("cluster", name()), kv("error", loaded.error().what)});
         return !loaded;
     };
     for (bool retries_topology = false, retries_schema = false; is_up();) {

@@ -433,11 +433,8 @@ void NodeGroup::on_connection_lost(Connection& connection, const Error& why) {
     fewer_in_flight_.notify();
     if (has_reported_stall_) on_stall(false);  // no answer can end it any more
     last_error_ = why;
-    std::uint64_t dropped = 0;
-    if (lost_limit_.pass(Shard::here().now(), dropped)) {
-        log_.warn("connection lost", {kv("cluster", pool_.options().cluster), kv("node", node_), kv("error", why.what),
-                                      kv("more", dropped)});
-    }
+    log_.limited(lost_limit_, Shard::here().now())
+        .warn("connection lost", {kv("cluster", pool_.options().cluster), kv("node", node_), kv("error", why.what)});
     if (connections_.empty()) pool_.options().link->count_node_change();
     if (connections_.empty() && !down_since_) down_since_ = Shard::here().now();
     if (closed_) return;

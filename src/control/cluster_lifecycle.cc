@@ -243,9 +243,9 @@ Task<Deadline> ClusterLifecycle::poll() {
             started_[id] = started.value().record;
             continue;
         }
-        if (std::uint64_t dropped = 0; start_failures_.pass(clock.now(), dropped))
-            log_.warn("cannot start the job that brings a shadow back in step",
-                      {kv("migration", name), kv("error", started.error()), kv("dropped", dropped)});
+        log_.limited(start_failures_, clock.now())
+            .warn("cannot start the job that brings a shadow back in step",
+                  {kv("migration", name), kv("error", started.error())});
         next = {clock.now()};
     }
     co_return next;

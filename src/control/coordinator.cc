@@ -179,9 +179,9 @@ Task<void> Coordinator::stop() {
 
 Task<void> Coordinator::flush() {
     const auto stored = co_await book_.flush();
-    std::uint64_t dropped = 0;
-    if (!stored && flush_log_.pass(Shard::here().now(), dropped))
-        log_.error("cannot store what has happened to the migrations; retrying", {kv("error", stored.error())});
+    if (!stored)
+        log_.limited(flush_log_, Shard::here().now())
+            .error("cannot store what has happened to the migrations; retrying", {kv("error", stored.error())});
 }
 
 void Coordinator::follow_proof(routing::ScopeId scope) {

@@ -164,9 +164,8 @@ class Session : public std::enable_shared_from_this<Session> {
         if (shared_.stopping && error != beast::error::timeout) return close();  // it was us
         const auto why = why_no_handshake(error);
         shared_.handshakes_failed.add();
-        std::uint64_t dropped = 0;
-        if (shared_.handshakes_log.pass(std::chrono::steady_clock::now(), dropped))
-            shared_.log.warn("a client could not connect to the admin API", {kv("error", why), kv("more", dropped)});
+        shared_.log.limited(shared_.handshakes_log, std::chrono::steady_clock::now())
+            .warn("a client could not connect to the admin API", {kv("error", why)});
         if (stream_.tls()->is_other_protocol()) {
             stream_.speak_in_clear();
             return respond(

@@ -129,11 +129,8 @@ void Chain::failed(Error error) {
         failures_ < 2 ? Millis(0) : std::min(Millis(25) * (1 << std::min(failures_ - 2, 6)), Millis(1000));
     retry_at_ = clock_->now() + pause;
     last_failure_ = std::move(error);
-    std::uint64_t dropped = 0;
-    if (failures_logged_.pass(clock_->now(), dropped)) {
-        log_.error("cannot write to the journal",
-                   {kv("why", last_failure_.what), kv("stream", stream_), kv("not_logged", dropped)});
-    }
+    log_.limited(failures_logged_, clock_->now())
+        .error("cannot write to the journal", {kv("why", last_failure_.what), kv("stream", stream_)});
 }
 
 Result<Segment*> Chain::writable(std::uint64_t bytes, std::uint64_t next_sequence) {
@@ -267,11 +264,10 @@ bool Chain::update_checkpoint(Wants wants) {
     const bool is_due = clock_->now() >= checkpoint_due();
     if (is_due) checkpoint_due_ = clock_->now() + *limits_.checkpoint_interval;
     const auto has_failed = [&](const Status& done) {
-        std::uint64_t dropped = 0;
-        if (!done && failures_logged_.pass(clock_->now(), dropped)) {
-            log_.warn("cannot update the journal's checkpoint; a restart may take longer",
+        if (!done)
+            log_.limited(failures_logged_, clock_->now())
+                .warn("cannot update the journal's checkpoint; a restart may take longer",
                       {kv("why", done.error().what)});
-        }
         return !done;
     };
     if (needs_checkpoint(remaining)) {
@@ -289,10 +285,8 @@ bool Chain::delete_settled(bool& deleted) {
         if (!checkpoint_.allows_deleting(id)) continue;
         auto removed = files_->remove(segment.path);
         if (!removed) {
-            std::uint64_t dropped = 0;
-            if (failures_logged_.pass(clock_->now(), dropped)) {
-                log_.warn("cannot delete a replayed segment; retrying later", {kv("why", removed.error().what)});
-            }
+            log_.limited(failures_logged_, clock_->now())
+                .warn("cannot delete a replayed segment; retrying later", {kv("why", removed.error().what)});
             again = true;
             continue;
         }

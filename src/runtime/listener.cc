@@ -92,10 +92,9 @@ void Listener::accept_some() {
         if (errno == EINTR || errno == ECONNABORTED) continue;
         if (errno == EAGAIN || errno == EWOULDBLOCK) return;
         // Out of descriptors or memory: those who wait stay in the backlog and are taken up when something was freed.
-        if (std::uint64_t dropped = 0; refusals_.pass(Shard::here().now(), dropped)) {
-            log_.error("cannot accept connections; raise the limit of open files (ulimit -n)",
-                       {kv("error", std::strerror(errno)), kv("more", dropped)});
-        }
+        log_.limited(refusals_, Shard::here().now())
+            .error("cannot accept connections; raise the limit of open files (ulimit -n)",
+                   {kv("error", std::strerror(errno))});
         Shard::here().cancel(retry_);
         retry_ = Shard::here().call_in(std::chrono::milliseconds(100), [this] { accept_some(); });
         return;

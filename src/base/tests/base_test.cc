@@ -2,7 +2,6 @@
 
 #include "base/bytes.h"
 #include "base/clock.h"
-#include "base/log.h"
 #include "base/result.h"
 #include "base/strong.h"
 
@@ -74,18 +73,6 @@ TEST(Clock, DeadlineIsAbsolute) {
     clock.advance(6ms);
     EXPECT_TRUE(by.passed(clock.now()));
     EXPECT_EQ(by.left(clock.now()), 0ms);
-}
-
-TEST(LogLimit, CountsWhatItHeldBack) {
-    ManualClock clock;
-    LogLimit limit(1s);
-    std::uint64_t dropped = 0;
-    EXPECT_TRUE(limit.pass(clock.now(), dropped));
-    EXPECT_FALSE(limit.pass(clock.now(), dropped));
-    EXPECT_FALSE(limit.pass(clock.now(), dropped));
-    clock.advance(1s);
-    EXPECT_TRUE(limit.pass(clock.now(), dropped));
-    EXPECT_EQ(dropped, 2u);
 }
 
 }  // namespace

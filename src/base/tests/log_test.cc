@@ -34,5 +34,24 @@ TEST(Log, JsonIsAnObjectALine) {
                        "\n"));
 }
 
+TEST(LogLimit, CountsWhatItHeldBack) {
+    ManualClock clock;
+    LogLimit limit(Seconds(1));
+    const Log log("test");
+    const auto line = [&] {
+        ::testing::internal::CaptureStderr();
+        log.limited(limit, clock.now()).warn("late", {kv("by", 3)});
+        return ::testing::internal::GetCapturedStderr();
+    };
+    EXPECT_TRUE(line().ends_with("test: late by=3 more=0\n"));
+    EXPECT_EQ(line(), "");
+    EXPECT_FALSE(log.limited(limit, clock.now()));
+    clock.advance(Seconds(1));
+    EXPECT_TRUE(line().ends_with("test: late by=3 more=2\n"));
+    EXPECT_EQ(line(), "");
+    limit.reopen();
+    EXPECT_TRUE(line().ends_with("test: late by=3 more=1\n"));
+}
+
 }  // namespace
 }  // namespace penumbra

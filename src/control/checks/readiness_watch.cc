@@ -103,8 +103,9 @@ Task<void> ReadinessWatch::run() {
         last_pass_ = number;
         changed_.notify();
         const auto saved = co_await takeovers_.save();
-        if (std::uint64_t dropped = 0; !saved && store_limit_.pass(clock.now(), dropped))
-            log_.warn("cannot store what a failover would break; retrying", {kv("error", saved.error())});
+        if (!saved)
+            log_.limited(store_limit_, clock.now())
+                .warn("cannot store what a failover would break; retrying", {kv("error", saved.error())});
         const auto now = clock.now();
         due_at = now + (is_done ? std::clamp<Nanos>(10 * (now - began), kInterval, kLongestInterval) : kRetryInterval);
         pause_ends_at = is_done ? now + kPausePerMigration * static_cast<std::int64_t>(book_.all().size()) : due_at;

@@ -278,9 +278,9 @@ void Failover::log_unarmed(Side lost) {
         return routing::is_shadowed(one.second.phase) && routing::primary_of(one.second.phase) == lost;
     };
     const auto first = std::ranges::find_if(book_.all(), stays);
-    if (std::uint64_t dropped = 0; first == book_.all().end() || !unarmed_limit_.pass(Shard::here().now(), dropped))
-        return;
-    log_.warn("the automatic failover leaves migrations without a database; `penumbra failover` can move them",
+    if (first == book_.all().end()) return;
+    log_.limited(unarmed_limit_, Shard::here().now())
+        .warn("the automatic failover leaves migrations without a database; `penumbra failover` can move them",
               {kv("migrations", std::ranges::count_if(book_.all(), stays)), kv("first", first->second.name),
                kv("why", health_.of(first->second).why_not_armed)});
 }

@@ -165,9 +165,9 @@ void ClockWatch::check_first_time() {
 }
 
 void ClockWatch::warn_of_host() {
-    std::uint64_t dropped = 0;
-    if (host_ahead() == Nanos(0) || !host_limit_.pass(Shard::here().clock().now(), dropped)) return;
-    log_.warn("this host's clock disagrees with the clusters, so Penumbra does not follow it; check chrony or NTP",
+    if (host_ahead() == Nanos(0)) return;
+    log_.limited(host_limit_, Shard::here().clock().now())
+        .warn("this host's clock disagrees with the clusters, so Penumbra does not follow it; check chrony or NTP",
               {kv("host_ahead_seconds", seconds(host_ahead()))});
 }
 

@@ -214,10 +214,10 @@ void LossWatch::note(const sync::Finding& finding) {
                        is_repeated || (finding.replicas_lack_rows && !repairs_on_read(shadow, finding.table)));
         if (is_unstreamed && !is_repeated && !is_known) doubt_keyspaces(*book_.find(id), {finding.table.first}, why);
     }
-    if (std::uint64_t dropped = 0; !noted.empty() && log_limit_.pass(Shard::here().now(), dropped))
-        log_.warn(why + "; Penumbra compares those rows",
-                  {kv("migration", noted.front()), kv("migrations", noted.size()), kv("rows", finding.rows),
-                   kv("dropped", dropped)});
+    if (!noted.empty())
+        log_.limited(log_limit_, Shard::here().now())
+            .warn(why + "; Penumbra compares those rows",
+                  {kv("migration", noted.front()), kv("migrations", noted.size()), kv("rows", finding.rows)});
 }
 
 Task<Status> LossWatch::check(std::vector<routing::ScopeId> scopes, sync::SampleSize size, Nanos timeout) {

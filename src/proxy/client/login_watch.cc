@@ -66,10 +66,9 @@ Task<void> LoginWatch::read_restrictions(routing::Side side) {
         context_.restricted_roles->set(side, std::move(roles).value());
     } else if (cluster::is_unauthorized(roles.error())) {
         retry_at = Shard::here().now() + kPauseAfterRefusal;
-        if (std::uint64_t dropped = 0; refusal_limit_.pass(Shard::here().now(), dropped)) {
-            log_.warn("CIDR rules cannot be read, so they see only the proxy's address; `penumbra check` has the GRANT",
-                      {kv("cluster", side)});
-        }
+        log_.limited(refusal_limit_, Shard::here().now())
+            .warn("CIDR rules cannot be read, so they see only the proxy's address; `penumbra check` has the GRANT",
+                  {kv("cluster", side)});
     } else {
         log_.debug("CIDR rules were not read; the last ones stay", {kv("cluster", side), kv("error", roles.error())});
     }

@@ -319,9 +319,8 @@ ReadResult ShadowReads::why_no_rows(const DrawnRead& read, const Answered& answe
 }
 
 void ShadowReads::tell(LogLimit& limit, std::string_view sentence, const DrawnRead& read) {
-    std::uint64_t dropped = 0;
-    if (!limit.pass(Shard::here().now(), dropped)) return;
-    log_.warn(sentence, {kv("statement", shape_of(read)), kv("more", dropped)});
+    if (const auto log = log_.limited(limit, Shard::here().now()))
+        log.warn(sentence, {kv("statement", shape_of(read))});
 }
 
 }  // namespace penumbra::proxy

@@ -262,11 +262,10 @@ Task<void> RowWatch::run_pass(Lane lane, Checkpoint::TableName name) {
     WatchPass pass(clusters_, options_, scopes_, kind_of(lane));
     const auto passed = co_await pass.run(name, stop);
     if (too_slow) shard.cancel(*too_slow);
-    std::uint64_t dropped = 0;
-    if (!passed && !stop->requested() && failures_.pass(shard.now(), dropped)) {
-        log_.warn("cannot check for copied rows that have expired on the other cluster; retrying",
-                  {kv("table", name.first + "." + name.second), kv("error", passed.error()), kv("dropped", dropped)});
-    }
+    if (!passed && !stop->requested())
+        log_.limited(failures_, shard.now())
+            .warn("cannot check for copied rows that have expired on the other cluster; retrying",
+                  {kv("table", name.first + "." + name.second), kv("error", passed.error())});
     running.reset();
     auto& table = tables_[name];
     const auto took = shard.clock().now() - began;

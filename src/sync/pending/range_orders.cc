@@ -84,12 +84,9 @@ void RangeOrders::written(const TableKey& key, Slice slice, Result<journal::Entr
     }
     if (result.next == Next::whole) write(key, {});
     if (result.next != Next::try_again) return;
-    std::uint64_t dropped = 0;
-    if (refused_log_.pass(Shard::here().now(), dropped)) {
-        log_.error(
-            "cannot journal the resync request for a table; retrying",
-            {kv("table", key.keyspace + "." + key.table), kv("error", entry.error().what), kv("dropped", dropped)});
-    }
+    log_.limited(refused_log_, Shard::here().now())
+        .error("cannot journal the resync request for a table; retrying",
+               {kv("table", key.keyspace + "." + key.table), kv("error", entry.error().what)});
     try_again_later(key);
 }
 

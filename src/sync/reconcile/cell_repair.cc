@@ -25,9 +25,9 @@ std::vector<const CellImage*> all_cells(const RowImage& row) {
 
 void warn_of_unsaved(const Error& error) {
     thread_local LogLimit limit{Seconds(60)};
-    std::uint64_t dropped = 0;
-    if (limit.pass(Shard::here().now(), dropped))
-        Log("sync").warn("a repair or resync continues without saving old values", {kv("error", error)});
+    Log("sync")
+        .limited(limit, Shard::here().now())
+        .warn("a repair or resync continues without saving old values", {kv("error", error)});
 }
 
 /// Of the shadow's cells whose write it has applied later than the primary, so that they expire later. Null if none.

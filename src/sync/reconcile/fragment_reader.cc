@@ -59,12 +59,10 @@ bool fragments_may_come(const Error& error) {
 void FragmentReader::give_up(const Error& why) {
     has_given_up_ = true;
     thread_local LogLimit limit{Seconds(60)};
-    std::uint64_t dropped = 0;
-    if (limit.pass(Shard::here().now(), dropped)) {
-        Log("sync").warn(
-            "cannot read the timestamps of collection elements from MUTATION_FRAGMENTS; collection-ttl applies",
-            {kv("table", shape_->cql_name()), kv("error", why)});
-    }
+    Log("sync")
+        .limited(limit, Shard::here().now())
+        .warn("cannot read the timestamps of collection elements from MUTATION_FRAGMENTS; collection-ttl applies",
+              {kv("table", shape_->cql_name()), kv("error", why)});
 }
 
 Status FragmentReader::take(const cql::Rows& answer, const Endpoint& node, FragmentRun run) const {

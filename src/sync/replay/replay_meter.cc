@@ -26,11 +26,10 @@ void ReplayMeter::succeeded() {
 void ReplayMeter::paused(std::string_view migration, std::string_view error) {
     ++pauses_;
     is_paused_ = true;
-    if (std::uint64_t dropped = 0; pause_limit_.pass(Shard::here().now(), dropped)) {
-        log_.info("replay paused: the cluster cannot accept writes; retrying",
-                  {kv("cluster", context_.side), kv("migration", migration),
-                   kv("error", without_values(std::string(error))), kv("more", dropped)});
-    }
+    if (const auto log = log_.limited(pause_limit_, Shard::here().now()))
+        log.info("replay paused: the cluster cannot accept writes; retrying",
+                 {kv("cluster", context_.side), kv("migration", migration),
+                  kv("error", without_values(std::string(error)))});
 }
 
 void ReplayMeter::acknowledged(SteadyTime now) {

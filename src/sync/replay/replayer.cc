@@ -160,8 +160,9 @@ void Replayer::load() {
             if (work.promotion->has_lost_entries() || !context_.journal.can_load(stream))
                 work.promotion->progress().notify();
         }
-        if (std::uint64_t dropped = 0; !loaded && load_limit_.pass(Shard::here().now(), dropped))
-            log_.error("cannot read pending writes from the journal", {kv("error", loaded.error())});
+        if (!loaded)
+            log_.limited(load_limit_, Shard::here().now())
+                .error("cannot read pending writes from the journal", {kv("error", loaded.error())});
     }
 }
 

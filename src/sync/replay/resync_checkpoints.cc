@@ -123,9 +123,9 @@ Task<void> ResyncCheckpoints::store(ByEntry checkpoints) {
     stored_ = record;
     if (!record.empty()) {
         const auto appended = co_await append_released(&records_, record_stream(), 0, std::move(record));
-        std::uint64_t dropped = 0;
-        if (!appended && failure_limit_.pass(Shard::here().now(), dropped))
-            log_.warn("the progress of resyncs cannot be stored", {kv("error", appended.error())});
+        if (!appended)
+            log_.limited(failure_limit_, Shard::here().now())
+                .warn("the progress of resyncs cannot be stored", {kv("error", appended.error())});
     }
     for (const auto& entry : older) records_.discard(entry.id);
     co_await flush(&records_);

@@ -86,9 +86,8 @@ StepOutcome Resyncer::await_schema(const Rows& table, std::string error) {
     if (is_new || context_.control.is_changing(context_.side, table)) mismatch.since = now;
     mismatch.last_seen = now;
     if (now - mismatch.since >= patience) return {OutcomeKind::refused, std::move(error)};
-    if (std::uint64_t dropped = 0; schema_limit_.pass(now, dropped))
-        log_.info("resync paused until both clusters have the same schema",
-                  {kv("error", error), kv("dropped", dropped)});
+    log_.limited(schema_limit_, now)
+        .info("resync paused until both clusters have the same schema", {kv("error", error)});
     return {OutcomeKind::schema_differs, std::move(error)};
 }
 
@@ -328,9 +327,9 @@ Task<StepOutcome> Resyncer::judge(const Target* target, const Result<Report>* re
     }
     if (!*result && is_expired_hold(result->error())) {
         // The clusters are well, so the pause does not grow. A switch may be waiting for these rows.
-        if (std::uint64_t dropped = 0; hold_limit_.pass(Shard::here().now(), dropped))
-            log_.warn("rows stay pending: their slow writes or their repair take longer than background.max-hold",
-                      {kv("table", rows.keyspace + "." + rows.table), kv("more", dropped)});
+        log_.limited(hold_limit_, Shard::here().now())
+            .warn("rows stay pending: their slow writes or their repair take longer than background.max-hold",
+                  {kv("table", rows.keyspace + "." + rows.table)});
         co_return StepOutcome{OutcomeKind::not_yet, to_string(result->error()), Seconds(1)};
     }
     if (!*result) co_return outcome_on(rows, result->error());
@@ -382,10 +381,9 @@ Task<StepOutcome> Resyncer::renew_markers(const Target* target) {
 Task<void> Resyncer::await_replica(const Target* target) {
     const auto& item = target->step.item();
     const auto& rows = target->rows;
-    if (std::uint64_t dropped = 0; replica_limit_.pass(Shard::here().now(), dropped)) {
-        log_.warn("a replica of the primary did not respond; rows were resynced from the other replicas",
-                  {kv("table", rows.keyspace + "." + rows.table), kv("more", dropped)});
-    }
+    log_.limited(replica_limit_, Shard::here().now())
+        .warn("a replica of the primary did not respond; rows were resynced from the other replicas",
+              {kv("table", rows.keyspace + "." + rows.table)});
     auto terms = context_.follow_ups.terms();
     terms.is_unawaited = true;
     std::optional<std::int64_t> give_up_at;
@@ -410,8 +408,9 @@ Task<void> Resyncer::keep_at_risk(const Target* target) {
     if (queued.is_half_done || !is_needed) co_return;
     const auto appended = co_await append_at_risk(&context_.journal, context_.stream(), item.entry.scope, target->rows);
     queued.is_half_done = appended.has_value();
-    if (std::uint64_t dropped = 0; !appended && journal_limit_.pass(Shard::here().now(), dropped))
-        log_.warn("cannot mark the rows of an interrupted resync as at risk", {kv("error", appended.error())});
+    if (!appended)
+        log_.limited(journal_limit_, Shard::here().now())
+            .warn("cannot mark the rows of an interrupted resync as at risk", {kv("error", appended.error())});
 }
 
 /// A crash can leave a write of several rows on one cluster, and the resync of one row then copies a part of it. Its
@@ -428,10 +427,9 @@ Task<void> Resyncer::resync_partition(const Target* target) {
     const auto appended = co_await append_resync(&context_.journal, context_.stream(), scope.value(), partition);
     if (appended) co_return;
     partitions_since_crash_.erase({scope, crashed_at, partition});
-    if (std::uint64_t dropped = 0; journal_limit_.pass(Shard::here().now(), dropped)) {
-        log_.warn("cannot request the resync of a partition; the verify after the crash repairs it",
-                  {kv("error", appended.error()), kv("dropped", dropped)});
-    }
+    log_.limited(journal_limit_, Shard::here().now())
+        .warn("cannot request the resync of a partition; the verify after the crash repairs it",
+              {kv("error", appended.error())});
 }
 
 Task<StepOutcome> Resyncer::reverse(RunningStep step) {

@@ -133,10 +133,9 @@ Task<Unit> Sampler::stop() {
 }
 
 void Sampler::warn(std::string_view what, const Error& error) {
-    std::uint64_t dropped = 0;
     // Status reports an outage.
     if (error.code == Errc::cancelled || error.code == Errc::unavailable) return;
-    if (failures_.pass(Shard::here().now(), dropped)) log_.warn(what, {kv("error", error), kv("dropped", dropped)});
+    log_.limited(failures_, Shard::here().now()).warn(what, {kv("error", error)});
 }
 
 Sampler::PassPtr Sampler::new_pass(WatchedScopes scopes, SampleSize size, bool is_paced) const {
