@@ -1,129 +1,108 @@
 #include "cql/types/big_integer.h"
 
 #include <algorithm>
-#include <bit>
+#include <cmath>
+#include <cstring>
+#include <iterator>
+
+// This header compiles slowly, so no other file includes it.
+#include <boost/multiprecision/cpp_int.hpp>
 
 namespace penumbra::cql {
 
-BigInteger BigInteger::from_bytes(BytesView bytes) {
-    BigInteger result;
-    if (bytes.empty()) return result;
-    result.negative_ = (bytes[0] & 0x80) != 0;
-    const Byte flip = result.negative_ ? 0xFF : 0;
-    result.limbs_.assign((bytes.size() + 3) / 4, 0);
-    for (std::size_t i = 0; i < bytes.size(); ++i) {
-        const auto byte = static_cast<std::uint32_t>(bytes[bytes.size() - 1 - i] ^ flip);
-        result.limbs_[i / 4] |= byte << (8 * (i % 4));
-    }
-    if (result.negative_) {  // the magnitude is the complement plus one
-        std::size_t i = 0;
-        while (i < result.limbs_.size() && ++result.limbs_[i] == 0) ++i;
-        if (i == result.limbs_.size()) result.limbs_.push_back(1);
-    }
-    result.trim();
-    return result;
+namespace {
+
+namespace mp = boost::multiprecision;
+using BigInteger = mp::number<mp::cpp_int_backend<>, mp::et_off>;
+
+bool is_negative_varint(BytesView varint) {
+    return !varint.empty() && varint[0] >= 0x80;
 }
 
-Result<BigInteger> BigInteger::parse(std::string_view text) {
-    BigInteger result;
-    const bool negative = text.starts_with('-');
-    if (negative || text.starts_with('+')) text.remove_prefix(1);
-    if (text.empty()) return fail(Errc::invalid_argument, "a number has no digits");
-    while (text.size() > 1 && text[0] == '0') text.remove_prefix(1);
-    if (text.size() > kMaxBytes * 2)
-        return fail(Errc::unsupported, "a number of " + std::to_string(text.size()) + " digits is too long");
-    while (!text.empty()) {
-        std::uint32_t factor = 1;
-        std::uint32_t chunk = 0;
-        for (int i = 0; i < 9 && !text.empty(); ++i) {
-            const char c = text[0];
-            if (c < '0' || c > '9') return fail(Errc::invalid_argument, std::string("'") + c + "' is not a digit");
-            chunk = chunk * 10 + static_cast<std::uint32_t>(c - '0');
-            factor *= 10;
-            text.remove_prefix(1);
-        }
-        result.multiply_add(factor, chunk);
-    }
-    result.negative_ = negative && !result.limbs_.empty();
-    return result;
+/// Drops the leading bytes that only repeat the sign.
+BytesView shortened(BytesView varint) {
+    static constexpr Byte kZero = 0;
+    if (varint.empty()) return {&kZero, 1};
+    while (varint.size() > 1 && varint[0] == (varint[1] >= 0x80 ? 0xFF : 0)) varint = varint.subspan(1);
+    return varint;
 }
 
-Bytes BigInteger::to_bytes() const {
-    if (limbs_.empty()) return {0};
-    std::vector<std::uint32_t> limbs = limbs_;
-    limbs.push_back(0);  // room for the sign
-    if (negative_) {
-        for (auto& limb : limbs) limb = ~limb;
-        for (auto& limb : limbs) {
-            if (++limb != 0) break;
-        }
-    }
+void complement(Bytes& bytes) {
+    for (auto& byte : bytes) byte = static_cast<Byte>(~byte);
+}
+
+// Boost reads and writes magnitudes. The complement of a negative number n is the magnitude -n - 1.
+BigInteger number_of(BytesView varint) {
+    BigInteger number;
+    if (varint.empty()) return number;
+    Bytes lowest_first(varint.rbegin(), varint.rend());  // Boost copies this order as a block.
+    const bool negative = is_negative_varint(varint);
+    if (negative) complement(lowest_first);
+    mp::import_bits(number, lowest_first.data(), lowest_first.data() + lowest_first.size(), 8, false);
+    if (negative) (++number).backend().negate();
+    return number;
+}
+
+Bytes varint_of(const BigInteger& number) {
     Bytes bytes;
-    bytes.reserve(limbs.size() * 4);
-    for (std::size_t i = limbs.size(); i-- > 0;) {
-        for (int shift = 24; shift >= 0; shift -= 8) bytes.push_back(static_cast<Byte>(limbs[i] >> shift));
-    }
-    // Drop leading bytes that only repeat the sign.
-    std::size_t drop = 0;
-    const Byte sign = negative_ ? 0xFF : 0;
-    while (drop + 1 < bytes.size() && bytes[drop] == sign && (bytes[drop + 1] & 0x80) == (sign & 0x80)) ++drop;
-    bytes.erase(bytes.begin(), bytes.begin() + static_cast<std::ptrdiff_t>(drop));
+    bytes.reserve(1 + number.backend().size() * sizeof(mp::limb_type));
+    bytes.push_back(0);  // room for the sign
+    mp::export_bits(number < 0 ? -number - 1 : number, std::back_inserter(bytes), 8);
+    if (number < 0) complement(bytes);
+    bytes.erase(bytes.begin(), bytes.end() - std::ssize(shortened(bytes)));
     return bytes;
 }
 
-std::string BigInteger::to_string() const {
-    if (limbs_.empty()) return "0";
-    std::vector<std::uint32_t> rest = limbs_;
-    std::string reversed;
-    while (!rest.empty()) {
-        std::uint64_t remainder = 0;
-        for (std::size_t i = rest.size(); i-- > 0;) {
-            const std::uint64_t part = remainder << 32 | rest[i];
-            rest[i] = static_cast<std::uint32_t>(part / 1'000'000'000);
-            remainder = part % 1'000'000'000;
-        }
-        while (!rest.empty() && rest.back() == 0) rest.pop_back();
-        for (int i = 0; i < 9 && (!rest.empty() || remainder != 0); ++i) {
-            reversed += static_cast<char>('0' + remainder % 10);
-            remainder /= 10;
-        }
-    }
-    if (negative_) reversed += '-';
-    std::ranges::reverse(reversed);
-    return reversed;
+}  // namespace
+
+Result<Bytes> parse_varint(std::string_view text) {
+    const bool negative = text.starts_with('-');
+    if (negative || text.starts_with('+')) text.remove_prefix(1);
+    if (text.empty()) return fail(Errc::invalid_argument, "a number has no digits");
+    // Boost takes a leading zero for octal, and throws at any other character than a digit.
+    while (text.size() > 1 && text[0] == '0') text.remove_prefix(1);
+    if (text.size() > kMaxNumberBytes * 2)
+        return fail(Errc::unsupported, "a number of " + std::to_string(text.size()) + " digits is too long");
+    if (const auto other = std::ranges::find_if(text, [](char c) { return c < '0' || c > '9'; }); other != text.end())
+        return fail(Errc::invalid_argument, std::string("'") + *other + "' is not a digit");
+    BigInteger number(std::string(text).c_str());
+    if (negative) number.backend().negate();
+    return varint_of(number);
 }
 
-std::uint64_t BigInteger::bit_length() const {
-    if (limbs_.empty()) return 0;
-    return (limbs_.size() - 1) * 32 + static_cast<std::uint64_t>(std::bit_width(limbs_.back()));
+std::string varint_text(BytesView varint) {
+    return number_of(varint).str();
 }
 
-void BigInteger::multiply_by_power_of_ten(std::uint64_t exponent) {
-    if (limbs_.empty()) return;
-    for (; exponent >= 9; exponent -= 9) multiply_add(1'000'000'000, 0);
-    for (; exponent > 0; --exponent) multiply_add(10, 0);
+bool is_shortest_varint(BytesView varint) {
+    return shortened(varint).size() == varint.size();
 }
 
-std::strong_ordering BigInteger::operator<=>(const BigInteger& other) const {
-    if (negative_ != other.negative_) return negative_ ? std::strong_ordering::less : std::strong_ordering::greater;
-    auto order = limbs_.size() <=> other.limbs_.size();
-    for (std::size_t i = limbs_.size(); order == 0 && i-- > 0;) order = limbs_[i] <=> other.limbs_[i];
-    return negative_ ? 0 <=> order : order;
+std::weak_ordering compare_varints(BytesView a, BytesView b) {
+    a = shortened(a);
+    b = shortened(b);
+    const bool negative = is_negative_varint(a);
+    if (negative != is_negative_varint(b)) return negative ? std::weak_ordering::less : std::weak_ordering::greater;
+    if (a.size() != b.size()) return negative ? b.size() <=> a.size() : a.size() <=> b.size();
+    return std::memcmp(a.data(), b.data(), a.size()) <=> 0;
 }
 
-void BigInteger::multiply_add(std::uint32_t factor, std::uint32_t summand) {
-    std::uint64_t carry = summand;
-    for (auto& limb : limbs_) {
-        carry += static_cast<std::uint64_t>(limb) * factor;
-        limb = static_cast<std::uint32_t>(carry);
-        carry >>= 32;
-    }
-    if (carry != 0) limbs_.push_back(static_cast<std::uint32_t>(carry));
-}
-
-void BigInteger::trim() {
-    while (!limbs_.empty() && limbs_.back() == 0) limbs_.pop_back();
-    if (limbs_.empty()) negative_ = false;
+std::weak_ordering compare_decimals(BytesView a, BytesView b) {
+    const std::int64_t scale_a = load_be<std::int32_t>(a.data());
+    const std::int64_t scale_b = load_be<std::int32_t>(b.data());
+    if (scale_a == scale_b) return compare_varints(a.subspan(4), b.subspan(4));
+    auto left = number_of(a.subspan(4));
+    auto right = number_of(b.subspan(4));
+    if (left.sign() * right.sign() <= 0) return left.sign() <=> right.sign();
+    // Scales can differ by 2^32, and such a power of ten takes minutes. So only numbers of similar size are scaled.
+    // The logarithm of a magnitude is at most 0.302 above its estimate.
+    const auto estimate = [](const BigInteger& number, std::int64_t scale) {
+        return static_cast<double>(mp::msb(mp::abs(number))) * std::log10(2.0) - static_cast<double>(scale);
+    };
+    if (const double above = estimate(left, scale_a) - estimate(right, scale_b); std::abs(above) > 1)
+        return above * left.sign() < 0 ? std::weak_ordering::less : std::weak_ordering::greater;
+    (scale_a < scale_b ? left : right) *= mp::pow(BigInteger(10), static_cast<unsigned>(std::abs(scale_a - scale_b)));
+    return left.compare(right) <=> 0;
 }
 
 }  // namespace penumbra::cql

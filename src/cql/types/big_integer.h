@@ -1,47 +1,27 @@
 #pragma once
 
 #include <compare>
-#include <cstdint>
 #include <string>
 #include <string_view>
-#include <vector>
 
 #include "base/bytes.h"
 
+/// The numbers of any size. A varint is a big-endian two's complement, and no bytes mean zero. A decimal is a scale of
+/// four bytes and a varint.
 namespace penumbra::cql {
 
-/// An integer of any size: as much of one as varint and decimal need. Conversion to and from decimal text takes time
-/// that grows with the square of the size, hence kMaxBytes.
-class BigInteger {
-  public:
-    /// The longest two's complement that callers should convert to text or compare by value.
-    static constexpr std::size_t kMaxBytes = 32 * 1024;
+/// The longest number that is converted to text or scaled. The time for both grows with the square of the length.
+inline constexpr std::size_t kMaxNumberBytes = std::size_t{32} * 1024;
 
-    BigInteger() = default;
-    /// Big-endian two's complement of any length; nothing is zero.
-    static BigInteger from_bytes(BytesView bytes);
-    /// An optional sign and decimal digits.
-    static Result<BigInteger> parse(std::string_view text);
+/// The shortest varint of an optional sign and decimal digits.
+Result<Bytes> parse_varint(std::string_view text);
+/// The caller keeps `varint` within kMaxNumberBytes.
+std::string varint_text(BytesView varint);
+/// Whether Java's BigInteger.toByteArray() gives these bytes: at least one, and none that only repeats the sign.
+bool is_shortest_varint(BytesView varint);
 
-    /// The shortest big-endian two's complement, at least one byte: what Java's BigInteger.toByteArray() gives.
-    Bytes to_bytes() const;
-    std::string to_string() const;
-
-    bool is_negative() const { return negative_; }
-    bool is_zero() const { return limbs_.empty(); }
-    /// Bits of the magnitude.
-    std::uint64_t bit_length() const;
-    void multiply_by_power_of_ten(std::uint64_t exponent);
-
-    std::strong_ordering operator<=>(const BigInteger& other) const;
-    bool operator==(const BigInteger&) const = default;
-
-  private:
-    void multiply_add(std::uint32_t factor, std::uint32_t summand);
-    void trim();
-
-    bool negative_ = false;
-    std::vector<std::uint32_t> limbs_;  ///< the magnitude, least significant first, no zeros on top
-};
+std::weak_ordering compare_varints(BytesView a, BytesView b);
+/// Compares by value, whatever the scales. The caller keeps both within kMaxNumberBytes.
+std::weak_ordering compare_decimals(BytesView a, BytesView b);
 
 }  // namespace penumbra::cql

@@ -96,11 +96,10 @@ Result<Bytes> decimal(const DataType& type, std::string_view text) {
     const std::int64_t scale = static_cast<std::int64_t>(parts->fraction.size()) - exponent;
     if (scale <= INT32_MIN || scale > INT32_MAX)
         return not_a(type, text);  // Java's BigDecimal cannot read its smallest scale
-    TRY(const auto unscaled, BigInteger::parse(std::string(parts->whole).append(parts->fraction)));
+    TRY(const auto unscaled, parse_varint(std::string(parts->whole).append(parts->fraction)));
     Bytes bytes(4);
     store_be(bytes.data(), static_cast<std::int32_t>(scale));
-    const auto digits = unscaled.to_bytes();
-    bytes.insert(bytes.end(), digits.begin(), digits.end());
+    bytes.insert(bytes.end(), unscaled.begin(), unscaled.end());
     return bytes;
 }
 
@@ -160,8 +159,7 @@ Result<Bytes> from_word(const DataType& type, std::string_view text) {
         case TypeKind::counter: return integer<std::int64_t>(type, text);
         case TypeKind::varint: {
             if (!is_integer_text(text)) return not_a(type, text);
-            TRY(const auto number, BigInteger::parse(text));
-            return number.to_bytes();
+            return parse_varint(text);
         }
         case TypeKind::decimal: return decimal(type, text);
         case TypeKind::float_: {

@@ -41,10 +41,10 @@ std::string float_text(T value) {
 }
 
 Result<std::string> decimal_text(BytesView value) {
-    if (value.size() > BigInteger::kMaxBytes)
+    if (value.size() > kMaxNumberBytes)
         return fail(Errc::unsupported, fmt::format("a decimal of {} bytes is too long to print", value.size()));
     const std::int64_t scale = load_be<std::int32_t>(value.data());
-    auto digits = BigInteger::from_bytes(value.subspan(4)).to_string();
+    auto digits = varint_text(value.subspan(4));
     if (scale == 0) return digits;
     const std::size_t sign = digits[0] == '-' ? 1 : 0;
     // As Java's BigDecimal.toString(): plain for ordinary scales, with an exponent otherwise, so that both unscaled
@@ -146,18 +146,16 @@ Result<std::string> write(const DataType& type, CellView cell, Style style) {
             return float_text(number);
         }
         case TypeKind::varint: {
-            if (value.size() > BigInteger::kMaxBytes)
+            if (value.size() > kMaxNumberBytes)
                 return fail(Errc::unsupported, fmt::format("a varint of {} bytes is too long to print", value.size()));
-            const auto number = BigInteger::from_bytes(value);
             // Sign bytes that say nothing would be lost in a number.
-            if (style == Style::literal && !equal(number.to_bytes(), value)) return from_blob(type, value, style);
-            return number.to_string();
+            if (style == Style::literal && !is_shortest_varint(value)) return from_blob(type, value, style);
+            return varint_text(value);
         }
         case TypeKind::decimal: {
             if (value.size() < 4) return fail(Errc::malformed, fmt::format("a decimal of {} bytes", value.size()));
-            const bool exact = value.size() > BigInteger::kMaxBytes ||
-                               (equal(BigInteger::from_bytes(value.subspan(4)).to_bytes(), value.subspan(4)) &&
-                                load_be<std::int32_t>(value.data()) != INT32_MIN);
+            const bool exact = value.size() > kMaxNumberBytes || (is_shortest_varint(value.subspan(4)) &&
+                                                                  load_be<std::int32_t>(value.data()) != INT32_MIN);
             if (style == Style::literal && !exact) {
                 return from_blob(type, value, style);
             }

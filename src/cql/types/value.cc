@@ -102,36 +102,6 @@ std::weak_ordering compare_floats(T a, T b) {
     return std::signbit(b) <=> std::signbit(a);
 }
 
-std::weak_ordering compare_varints(BytesView a, BytesView b) {
-    return BigInteger::from_bytes(a) <=> BigInteger::from_bytes(b);
-}
-
-/// By value, whatever the scales. A scale may be anything up to +-2^31, so powers of ten are only made where the sizes
-/// show that the numbers are close (a ScyllaDB shard was blocked for minutes by not doing so, CQL-FACTS 4.1).
-std::weak_ordering compare_decimals(BytesView a, BytesView b) {
-    if (a.size() > BigInteger::kMaxBytes || b.size() > BigInteger::kMaxBytes) return compare_bytes(a, b);
-    const std::int64_t scale_a = load_be<std::int32_t>(a.data());
-    const std::int64_t scale_b = load_be<std::int32_t>(b.data());
-    auto left = BigInteger::from_bytes(a.subspan(4));
-    auto right = BigInteger::from_bytes(b.subspan(4));
-    if (left.is_zero() || right.is_zero() || left.is_negative() != right.is_negative() || scale_a == scale_b)
-        return left <=> right;
-    // log10 of the magnitude lies in [lower, lower + 0.302 and a little].
-    constexpr double kLog2 = 0.30102999566398120;
-    const double lower_a = static_cast<double>(left.bit_length() - 1) * kLog2 - static_cast<double>(scale_a);
-    const double lower_b = static_cast<double>(right.bit_length() - 1) * kLog2 - static_cast<double>(scale_b);
-    if (std::abs(lower_a - lower_b) > 1) {
-        const auto by_size = lower_a < lower_b ? std::weak_ordering::less : std::weak_ordering::greater;
-        return left.is_negative() ? 0 <=> by_size : by_size;
-    }
-    if (scale_a < scale_b) {
-        left.multiply_by_power_of_ten(static_cast<std::uint64_t>(scale_b - scale_a));
-    } else {
-        right.multiply_by_power_of_ten(static_cast<std::uint64_t>(scale_a - scale_b));
-    }
-    return left <=> right;
-}
-
 /// The time in a version 1 uuid's first eight bytes, put in order, version on top.
 std::uint64_t uuid_time(BytesView uuid) {
     const auto high = load_be<std::uint64_t>(uuid.data());
@@ -199,7 +169,8 @@ std::weak_ordering compare_shaped(const DataType& type, BytesView a, BytesView b
         case TypeKind::float_: return compare_floats(decode_float(a).value(), decode_float(b).value());
         case TypeKind::double_: return compare_floats(decode_double(a).value(), decode_double(b).value());
         case TypeKind::varint: return compare_varints(a, b);
-        case TypeKind::decimal: return compare_decimals(a, b);
+        case TypeKind::decimal:
+            return std::max(a.size(), b.size()) > kMaxNumberBytes ? compare_bytes(a, b) : compare_decimals(a, b);
         case TypeKind::uuid: return compare_uuids(a, b);
         case TypeKind::timeuuid: return compare_timeuuids(a, b);
         default: return compare_bytes(a, b);

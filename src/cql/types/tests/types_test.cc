@@ -361,24 +361,39 @@ TEST(BigInteger, AgreesWithMachineIntegers) {
     for (int i = 0; i < 2000; ++i) {
         const std::int64_t a = wide();
         const std::int64_t b = wide();
-        const auto big_a = BigInteger::parse(std::to_string(a)).value();
-        const auto big_b = BigInteger::from_bytes(encode_bigint(b));
-        EXPECT_EQ(big_a.to_string(), std::to_string(a));
-        EXPECT_EQ(big_b.to_string(), std::to_string(b));
-        EXPECT_EQ(BigInteger::from_bytes(big_a.to_bytes()), big_a);
-        EXPECT_EQ(big_a < big_b, a < b);
-        EXPECT_EQ(big_a == big_b, a == b);
-        const auto bytes = big_a.to_bytes();
-        EXPECT_LE(bytes.size(), 8u);
+        const auto big_a = parse_varint(std::to_string(a)).value();
+        const auto big_b = encode_bigint(b);
+        EXPECT_EQ(varint_text(big_a), std::to_string(a));
+        EXPECT_EQ(varint_text(big_b), std::to_string(b));
+        EXPECT_TRUE(is_shortest_varint(big_a));
+        EXPECT_EQ(is_shortest_varint(big_b), parse_varint(std::to_string(b)).value().size() == 8);
+        EXPECT_TRUE(compare_varints(big_a, big_b) == (a <=> b));
+        EXPECT_TRUE(compare_varints(big_a, encode_bigint(a)) == 0);
+        EXPECT_LE(big_a.size(), 8u);
     }
-    auto ten = BigInteger::parse("-7").value();
-    ten.multiply_by_power_of_ten(20);
-    EXPECT_EQ(ten.to_string(), "-700000000000000000000");
-    EXPECT_FALSE(BigInteger::parse("").has_value());
-    EXPECT_FALSE(BigInteger::parse("-").has_value());
-    EXPECT_FALSE(BigInteger::parse("1a").has_value());
-    EXPECT_EQ(BigInteger::parse("-0").value(), BigInteger());
-    EXPECT_TRUE(BigInteger::parse(std::string(100'000, '9')).error().code == Errc::unsupported);
+    EXPECT_FALSE(parse_varint("").has_value());
+    EXPECT_FALSE(parse_varint("-").has_value());
+    EXPECT_FALSE(parse_varint("1a").has_value());
+    EXPECT_FALSE(parse_varint("0x10").has_value());
+    EXPECT_EQ(parse_varint("010").value(), Bytes{10});
+    EXPECT_EQ(parse_varint("-0").value(), Bytes{0});
+    EXPECT_EQ(varint_text({}), "0");
+    EXPECT_FALSE(is_shortest_varint({}));
+    EXPECT_TRUE(parse_varint(std::string(100'000, '9')).error().code == Errc::unsupported);
+}
+
+TEST(BigInteger, ComparesDecimalsOfAnyScale) {
+    const auto decimal = [](std::string_view unscaled, std::int32_t scale) {
+        auto bytes = parse_varint(unscaled).value();
+        bytes.insert(bytes.begin(), 4, 0);
+        store_be(bytes.data(), scale);
+        return bytes;
+    };
+    EXPECT_TRUE(compare_decimals(decimal("-7", 0), decimal("-700000000000000000000", 20)) == 0);
+    EXPECT_TRUE(compare_decimals(decimal("-7", 0), decimal("-700000000000000000001", 20)) > 0);
+    EXPECT_TRUE(compare_decimals(decimal("1", INT32_MIN), decimal("1", INT32_MAX)) > 0);
+    EXPECT_TRUE(compare_decimals(decimal("-1", INT32_MIN), decimal("-1", INT32_MAX)) < 0);
+    EXPECT_TRUE(compare_decimals(decimal("0", INT32_MIN), decimal("0", INT32_MAX)) == 0);
 }
 
 TEST(Uuid, ParsesAndKeepsItsTime) {
@@ -467,10 +482,11 @@ Bytes random_value(std::mt19937_64& random, const DataType& t) {
         case TypeKind::uuid: return random_bytes(16);
         case TypeKind::timeuuid: return encode_uuid(Uuid::timed(static_cast<std::int64_t>(random() >> 8), random()));
         case TypeKind::inet: return random_bytes(random() % 2 ? 4 : 16);
-        case TypeKind::varint: return BigInteger::from_bytes(random_bytes(random() % 30 + 1)).to_bytes();
+        case TypeKind::varint:
+            return parse_varint(varint_text(random_bytes(random() % 30 + 1))).value();
         case TypeKind::decimal: {
             auto bytes = encode_int(static_cast<std::int32_t>(random()) >> (random() % 32));
-            const auto unscaled = BigInteger::from_bytes(random_bytes(random() % 20 + 1)).to_bytes();
+            const auto unscaled = parse_varint(varint_text(random_bytes(random() % 20 + 1))).value();
             bytes.insert(bytes.end(), unscaled.begin(), unscaled.end());
             return bytes;
         }
