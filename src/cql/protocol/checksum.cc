@@ -4,22 +4,13 @@
 #include <bit>
 #include <cstring>
 
+#include <boost/crc.hpp>
+
 namespace penumbra::cql {
 namespace {
 
-constexpr std::array<std::uint32_t, 256> kCrc24Table = [] {
-    std::array<std::uint32_t, 256> table{};
-    for (std::uint32_t byte = 0; byte < 256; ++byte) {
-        std::uint32_t crc = byte << 16;
-        for (int bit = 0; bit < 8; ++bit) {
-            crc <<= 1;
-            if (crc & 0x1000000) crc ^= 0x1974F0B;
-        }
-        table[byte] = crc;
-    }
-    return table;
-}();
-
+// The payload's sum has its own tables, because each request needs it. Boost.CRC takes one byte at a time, and zlib is
+// three times slower on 128 bytes.
 constexpr int kLanes = 16;
 
 /// kCrc32Tables[n][b]: what byte b does to the sum when n bytes come behind it, so that kLanes bytes go in one step.
@@ -59,9 +50,7 @@ std::uint32_t load_le32(const Byte* at) {
 }  // namespace
 
 std::uint32_t segment_crc24(BytesView header) {
-    std::uint32_t crc = 0x875060;
-    for (const Byte byte : header) crc = (crc << 8 & 0xFFFFFF) ^ kCrc24Table[(crc >> 16 ^ byte) & 0xFF];
-    return crc;
+    return boost::crc<24, 0x974F0B, 0x875060, 0, false, false>(header.data(), header.size());
 }
 
 std::uint32_t segment_crc32(BytesView payload) {

@@ -16,7 +16,7 @@ TEST(Crc32c, KnownSums) {
 }
 
 TEST(Crc32c, TableAndHardwareAgreeWherever) {
-    if (!crc32c_has_hardware()) GTEST_SKIP() << "no SSE4.2 here";
+    if (!crc32c_has_hardware()) GTEST_SKIP() << "this CPU has no CRC instruction";
     std::mt19937 random(7);
     Bytes bytes(4096 + 16);
     for (auto& b : bytes) b = static_cast<Byte>(random());
