@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "cql/ddl/describe.h"
 #include "cql/ddl/option_map.h"
 #include "cql/ddl/scylla_rules.h"
 #include "cql/language/rewrite.h"
@@ -360,6 +361,9 @@ std::optional<std::string> translate_property(const Statement& statement, const 
                       : to.cassandra_since(known.since_major, known.since_minor) && to.major < known.until_major;
         if (!taken) return t.left_out(std::string(known.why));
     }
+    // A server refuses this option unless a flag of its JVM adds the column to its schema tables.
+    if (name == "auto_repair" && (!to.cassandra_since(5, 0) || (options.there && !can_carry(name, *options.there))))
+        return t.left_out("requires Cassandra 5.0.8 with -Dcassandra.autorepair.enable=true");
     if (auto why = why_scylla_lacks(name, of, statement, to, options); !why.empty()) return t.left_out(std::move(why));
     if (of == PropertyOf::keyspace) return name == "replication" ? t.replication(options, refusal) : t.as_is();
     if (auto fitted = fit_table_option(name, property, statement, to, options))

@@ -67,6 +67,27 @@ TEST(Dialect, is_read_from_what_a_cluster_says) {
     EXPECT_FALSE(kScylla.cassandra_since(3, 0));
 }
 
+TEST(Translate, auto_repair_goes_only_to_a_server_that_stores_it) {
+    const std::string bare = "CREATE TABLE t (k int PRIMARY KEY)";
+    const auto text = bare + " WITH auto_repair = {'full_enabled': 'true'}";
+    const auto storing = [](const std::string& option) {
+        Table tables;
+        tables.keyspace = "system_schema";
+        tables.name = "tables";
+        tables.columns = {{"keyspace_name", scalar(TypeKind::text), ColumnKind::partition_key, 0},
+                          {option, scalar(TypeKind::text)}};
+        const auto schema = std::make_shared<Schema>();
+        schema->add_table(tables);
+        Options options;
+        options.there = schema;
+        return options;
+    };
+    EXPECT_EQ(says(text, k50, storing("auto_repair")), text);
+    EXPECT_EQ(says(text, k50, storing("comment")), bare);
+    EXPECT_EQ(says(text, k41), bare);
+    EXPECT_EQ(says(text, kScylla), bare);
+}
+
 // Each verdict of the servers that the recordings and README.md have.
 TEST(Translate, table_options) {
     const std::string t = "CREATE TABLE t (k int PRIMARY KEY) WITH ";
