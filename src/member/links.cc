@@ -3,6 +3,7 @@
 #include <utility>
 
 #include <fmt/format.h>
+#include <openssl/crypto.h>
 
 #include "cql/protocol/requests.h"
 #include "cql/protocol/responses.h"
@@ -61,15 +62,6 @@ Result<Reply> decode_reply(const Result<Bytes>& bytes) {
     return reply;
 }
 
-/// Takes as long for any wrong one, so that nobody finds it out letter by letter.
-bool is_same(std::string_view one, std::string_view other) {
-    if (one.size() != other.size()) return false;
-    unsigned differ = 0;
-    for (std::size_t i = 0; i < one.size(); ++i)
-        differ |= static_cast<unsigned>(static_cast<unsigned char>(one[i]) ^ static_cast<unsigned char>(other[i]));
-    return differ == 0;
-}
-
 }  // namespace
 
 Links::Links(fleet::MemberId self, std::string secret, TlsContextPtr tls, std::function<std::int64_t()> clock)
@@ -88,7 +80,8 @@ Bytes Links::envelope() const {
 }
 
 Result<Links::Heard> Links::read(std::string_view body) const {
-    if (body.size() < secret_.size() || !is_same(body.substr(0, secret_.size()), secret_))
+    // The comparison takes equally long for each wrong secret, so its time reveals no letter.
+    if (body.size() < secret_.size() || CRYPTO_memcmp(body.data(), secret_.data(), secret_.size()) != 0)
         return fail(Errc::conflict, "received a message from a sender outside this fleet");
     Reader in(bytes_of(body.substr(secret_.size())));
     TRY(const auto from, in.u32());
