@@ -66,6 +66,7 @@ type CdcConfiguration
   topicPrefix                   string
   cdcWorkingDir                 string
   cdcPollIntervalMs             integer
+  cdcPollIntervalM              integer
   errorCommitLogReprocessEnabled boolean
   cdcConcurrentProcessors       integer
   pulsarBatchDelayInMs          integer

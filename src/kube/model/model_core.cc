@@ -171,6 +171,7 @@ type Container
   resources                 ResourceRequirements
   resizePolicy              [any]
   restartPolicy             string
+  restartPolicyRules        [any]
   volumeMounts              [VolumeMount]
   volumeDevices             [any]
   livenessProbe             any
@@ -206,6 +207,7 @@ type PodSpec
   hostIPC                        boolean
   hostUsers                      boolean
   hostname                       string
+  hostnameOverride               string
   hostAliases                    [any]
   subdomain                      string
   nodeName                       string
@@ -215,6 +217,7 @@ type PodSpec
   runtimeClassName               string
   schedulerName                  string
   schedulingGates                [any]
+  schedulingGroup                any
   securityContext                any
   setHostnameAsFQDN              boolean
   shareProcessNamespace          boolean

@@ -203,7 +203,7 @@ TEST(Schedule, CronAsTheWebhookReadsIt) {
     for (const auto* bad : {"", "* * * *", "* * * * * * *", "60 * * * *", "* * 0 * *", "* * * * 7", "*/0 * * * *",
                             "5-1 * * * *", "* * L * *", "1,,2 * * * *", "@reboot", "@every day"})
         EXPECT_NE(cron_problem(bad), "") << bad;
-    for (const auto* zone : {"UTC", "Europe/Berlin", "America/Argentina/Buenos_Aires", "Local"})
+    for (const auto* zone : {"UTC", "Europe/Berlin", "America/Argentina/Buenos_Aires", "US/Pacific", "Local"})
         EXPECT_TRUE(is_time_zone(zone)) << zone;
     EXPECT_FALSE(is_time_zone("Mars/Olympus"));
     EXPECT_EQ(nearest_time_zone("Europe/Berlinn"), "Europe/Berlin");
