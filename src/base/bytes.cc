@@ -41,7 +41,7 @@ Result<Bytes> from_hex(std::string_view hex) {
     return bytes;
 }
 
-BOOST_OUTCOME_V2_NAMESPACE::failure_type<Error> Reader::short_of(std::size_t wanted) const {
+Failure Reader::short_of(std::size_t wanted) const {
     return fail(Errc::malformed, fmt::format("expected {} bytes at offset {}, found {}", wanted, at_, left()));
 }
 

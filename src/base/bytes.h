@@ -84,7 +84,7 @@ class Reader {
         at_ += sizeof(T);
         return value;
     }
-    BOOST_OUTCOME_V2_NAMESPACE::failure_type<Error> short_of(std::size_t wanted) const;
+    Failure short_of(std::size_t wanted) const;
 
     BytesView bytes_;
     std::size_t at_ = 0;

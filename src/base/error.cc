@@ -14,6 +14,13 @@ std::string_view to_string(Errc code) {
     return enum_name(code);
 }
 
+Error::Error(Errc c, std::string text, std::int32_t d) : code(c), detail(d), what(std::move(text)) {}
+Error::Error(const Error&) = default;
+Error::Error(Error&&) noexcept = default;
+Error& Error::operator=(const Error&) = default;
+Error& Error::operator=(Error&&) noexcept = default;
+Error::~Error() = default;
+
 Error Error::in(std::string_view context) const& {
     return {code, fmt::format("{}: {}", context, what), detail};
 }

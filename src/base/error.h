@@ -36,7 +36,13 @@ struct Error {
     std::string what;
 
     Error() = default;
-    Error(Errc c, std::string text, std::int32_t d = 0) : code(c), detail(d), what(std::move(text)) {}
+    Error(Errc c, std::string text, std::int32_t d = 0);
+    // These are not inline, because each use of a Result would compile them again.
+    Error(const Error&);
+    Error(Error&&) noexcept;
+    Error& operator=(const Error&);
+    Error& operator=(Error&&) noexcept;
+    ~Error();
 
     /// The same failure seen from further out: "context: what".
     Error in(std::string_view context) const&;

@@ -1,49 +1,52 @@
 #pragma once
 
+#include <expected>
 #include <string>
 #include <utility>
 
-#include <boost/config.hpp>
-#include <boost/outcome/basic_result.hpp>
-#include <boost/outcome/policy/terminate.hpp>
-#include <boost/outcome/try.hpp>
+#include <boost/config/helper_macros.hpp>
 
 #include "base/error.h"
 
 namespace penumbra {
 
-/// A T, or the Error that stood in its way. Reading the value of a failed result ends the process: test first, or TRY.
+/// A T, or the Error that prevented it. Test it, or use TRY, before reading either.
 template <class T>
-using Result = BOOST_OUTCOME_V2_NAMESPACE::basic_result<T, Error, BOOST_OUTCOME_V2_NAMESPACE::policy::terminate>;
+using Result = std::expected<T, Error>;
 
 using Status = Result<void>;
 
+/// Converts to any Result.
+using Failure = std::unexpected<Error>;
+
 inline Status ok() {
-    return BOOST_OUTCOME_V2_NAMESPACE::success();
+    return {};
 }
 
-/// `return fail(Errc::malformed, "...")` from any function that returns a Result.
-inline auto fail(Errc code, std::string what, std::int32_t detail = 0) {
-    return BOOST_OUTCOME_V2_NAMESPACE::failure(Error{code, std::move(what), detail});
-}
-inline auto fail(Error error) {
-    return BOOST_OUTCOME_V2_NAMESPACE::failure(std::move(error));
-}
+/// `return fail(Errc::malformed, "...")` works in any function that returns a Result.
+[[gnu::cold]] Failure fail(Errc code, std::string what, std::int32_t detail = 0);
+[[gnu::cold]] Failure fail(const Error& error);
+[[gnu::cold]] Failure fail(Error&& error);
 
 }  // namespace penumbra
 
-/// TRY(auto x, expression) or TRY(expression): hand a failure to our caller, otherwise go on with the value.
-#define TRY(...) BOOST_OUTCOME_TRY(__VA_ARGS__)
-/// The same inside a coroutine. Give it a named Result, not a co_await: GCC 12 miscompiles some temporaries there.
-#define CO_TRY(...) BOOST_OUTCOME_CO_TRY(__VA_ARGS__)
+/// TRY(expression) returns the expression's failure to the caller. TRY(auto x, expression) also declares its value.
+#define TRY(first, ...) PENUMBRA_TRY##__VA_OPT__(_VALUE)(return, PENUMBRA_TRIED, first __VA_OPT__(, ) __VA_ARGS__)
+/// The same inside a coroutine.
+#define CO_TRY(first, ...) PENUMBRA_TRY##__VA_OPT__(_VALUE)(co_return, PENUMBRA_TRIED, first __VA_OPT__(, ) __VA_ARGS__)
 
 /// Awaits a Task of a Result, and returns its failure from the calling coroutine.
-#define AWAIT_OK(...)                               \
-    do {                                            \
-        auto awaited_result = co_await __VA_ARGS__; \
-        CO_TRY(std::move(awaited_result));          \
-    } while (false)
+#define AWAIT_OK(...) PENUMBRA_TRY(co_return, PENUMBRA_TRIED, co_await __VA_ARGS__)
 /// The same, and declares its value: AWAIT_VALUE(const auto rows, session.select(text)).
-#define AWAIT_VALUE(declaration, ...)                           \
-    auto BOOST_JOIN(awaited_, __LINE__) = co_await __VA_ARGS__; \
-    CO_TRY(declaration, std::move(BOOST_JOIN(awaited_, __LINE__)))
+#define AWAIT_VALUE(declaration, ...) PENUMBRA_TRY_VALUE(co_return, PENUMBRA_TRIED, declaration, co_await __VA_ARGS__)
+
+#define PENUMBRA_TRIED BOOST_JOIN(tried_, __COUNTER__)
+#define PENUMBRA_TRY(leave, tried, ...)                                                  \
+    do {                                                                                 \
+        auto&& tried = (__VA_ARGS__);                                                    \
+        if (!tried) leave ::penumbra::fail(static_cast<decltype(tried)>(tried).error()); \
+    } while (false)
+#define PENUMBRA_TRY_VALUE(leave, tried, declaration, ...)        \
+    auto tried = (__VA_ARGS__);                                   \
+    if (!tried) leave ::penumbra::fail(std::move(tried).error()); \
+    declaration = *std::move(tried)

@@ -42,7 +42,7 @@ void wrap(std::string& out, std::string_view text, std::size_t indent, std::size
 
 }  // namespace
 
-BOOST_OUTCOME_V2_NAMESPACE::failure_type<Error> AnySetting::out_of_range(std::string_view text) const {
+Failure AnySetting::out_of_range(std::string_view text) const {
     return fail(Errc::invalid_argument, fmt::format("'{}' is out of range: {}", text, range_text()));
 }
 

@@ -41,7 +41,7 @@ class AnySetting {
     AnySetting(std::string_view name, std::string_view help, bool required, bool secret, bool live)
         : name_(name), help_(help), required_(required), secret_(secret), live_(live) {}
     virtual ~AnySetting() = default;
-    BOOST_OUTCOME_V2_NAMESPACE::failure_type<Error> out_of_range(std::string_view text) const;
+    Failure out_of_range(std::string_view text) const;
 
   private:
     friend class Registry;

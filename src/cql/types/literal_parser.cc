@@ -383,7 +383,7 @@ class LiteralParser {
         if (take(c)) return ok();
         return trouble(fmt::format("expected '{}'", c));
     }
-    BOOST_OUTCOME_V2_NAMESPACE::failure_type<Error> trouble(const std::string& what) const {
+    Failure trouble(const std::string& what) const {
         return fail(Errc::invalid_argument, fmt::format("{} at offset {} of a literal", what, at_));
     }
 

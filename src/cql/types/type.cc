@@ -199,7 +199,7 @@ class MarshalParser {
         if (take(c)) return ok();
         return trouble(std::string("'") + c + "' expected");
     }
-    BOOST_OUTCOME_V2_NAMESPACE::failure_type<Error> trouble(const std::string& what) const {
+    Failure trouble(const std::string& what) const {
         return fail(Errc::malformed,
                     "type class '" + std::string(text_.substr(0, 200)) + "': " + what + " at " + std::to_string(at_));
     }
