@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 4.4)
-project(penumbra VERSION 0.1.0 LANGUAGES C CXX)
+project(penumbra VERSION 0.2.0 LANGUAGES C CXX)
 
 # The cross build is exempt, because Debian has no cross compiler of this version.
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 16 AND NOT CMAKE_CROSSCOMPILING)
@@ -41,9 +41,6 @@ foreach(module base runtime config metrics storage http etcd cql routing fleet c
 endforeach()
 if(PENUMBRA_TESTS AND NOT PENUMBRA_SANITIZE AND NOT CMAKE_CROSSCOMPILING)
   add_subdirectory(tests/sim)
-endif()
-if(PENUMBRA_PROFILE)
-  include(profile)
 endif()
 if((PENUMBRA_BENCH OR PENUMBRA_PROFILE) AND EXISTS ${CMAKE_SOURCE_DIR}/bench/CMakeLists.txt)
   add_subdirectory(bench)

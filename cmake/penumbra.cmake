@@ -22,7 +22,7 @@ target_compile_options(penumbra_options INTERFACE
   $<$<CXX_COMPILER_ID:GNU>:-Wno-missing-field-initializers>
   $<$<CXX_COMPILER_ID:Clang>:-Wno-missing-field-initializers;-Wno-gnu-statement-expression;-Wno-c2y-extensions>)
 if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
-  # Both are wrong about std::variant, std::string and coroutine frames in GCC 12 once things are inlined (GCC bugs 105562, 105329).
+  # Both are wrong about std::variant, std::string and coroutine frames once things are inlined (GCC bugs 105562, 105329).
   target_compile_options(penumbra_options INTERFACE -Wno-maybe-uninitialized -Wno-restrict)
 endif()
 if(CMAKE_SYSTEM_PROCESSOR STREQUAL "aarch64")
@@ -96,47 +96,43 @@ endif()
 # The options of each kind of target. Only `hot` code runs for each request or row, so the rest is compiled cheaply.
 if(CMAKE_BUILD_TYPE STREQUAL "RelWithDebInfo" AND PENUMBRA_OPTIMIZE)
   # Task relies on tail calls, which GCC makes only from -O2 unless it is told to.
-  set(PENUMBRA_OPTIONS_cold -O1 -foptimize-sibling-calls)
-  if(NOT PENUMBRA_SHIP)
-    list(APPEND PENUMBRA_OPTIONS_cold -g0)  # Profiles require the line tables only of hot code.
-  endif()
+  # Profiles require the line tables only of hot code, and the packages are stripped.
+  set(PENUMBRA_OPTIONS_cold -O1 -foptimize-sibling-calls -g0)
 endif()
 if(CMAKE_BUILD_TYPE)
   # Optimizing a test takes longer than running it.
   set(PENUMBRA_OPTIONS_test $<IF:$<CONFIG:Debug>,-O0,-Og> -g0)
 endif()
 
-# Compiles `target` as its kind (hot, cold or test) requires. All targets of a kind share one precompiled header.
+if(PENUMBRA_PROFILE)
+  include(profile)
+endif()
+
+function(penumbra_set_kind target kind)
+  # Options of a linked library follow the target's own, so they win: PENUMBRA_OPTIMIZE=OFF is among them.
+  target_compile_options(${target} PRIVATE ${PENUMBRA_OPTIONS_${kind}})
+  if(kind STREQUAL "trained")
+    # A profile identifies a function by the path of its header. ccache makes that path relative in the first stage, but
+    # not in the second, where it does not know -fprofile-partial-training and runs the command unchanged.
+    set_target_properties(${target} PROPERTIES CXX_COMPILER_LAUNCHER "" INTERPROCEDURAL_OPTIMIZATION "${PENUMBRA_LTO}")
+  endif()
+endfunction()
+
+# penumbra_compile_as(TARGET KIND [TIER]): KIND is hot, trained, cold or test. precompiled.cmake describes the tiers.
+include(precompiled)
 function(penumbra_compile_as target kind)
   if(kind STREQUAL "cold" AND NOT PENUMBRA_OPTIONS_cold)
     set(kind hot)
   endif()
-  # Options of a linked library follow the target's own, so they win: PENUMBRA_OPTIMIZE=OFF is among them.
-  target_compile_options(${target} PRIVATE ${PENUMBRA_OPTIONS_${kind}})
-  if(NOT PENUMBRA_PRECOMPILE)
-    return()
+  set(tier ${ARGN})
+  if(NOT tier)
+    set(tier base)
   endif()
-  # GCC uses a precompiled header only with the definitions that it was compiled with.
-  set(definitions $<TARGET_PROPERTY:fmt::fmt,INTERFACE_COMPILE_DEFINITIONS>
-    $<TARGET_PROPERTY:Boost::json,INTERFACE_COMPILE_DEFINITIONS>)
-  target_compile_definitions(${target} PRIVATE ${definitions})
-  if(NOT TARGET precompiled_${kind})
-    file(CONFIGURE OUTPUT ${CMAKE_BINARY_DIR}/empty.cc CONTENT "")
-    add_library(precompiled_${kind} OBJECT ${CMAKE_BINARY_DIR}/empty.cc)
-    target_compile_options(precompiled_${kind} PRIVATE ${PENUMBRA_OPTIONS_${kind}})
-    target_compile_definitions(precompiled_${kind} PRIVATE ${definitions})
-    target_link_libraries(precompiled_${kind} PRIVATE penumbra_options)
-    target_precompile_headers(precompiled_${kind} PRIVATE ${PENUMBRA_HEADERS})
-    if(kind STREQUAL "test")
-      target_link_libraries(precompiled_test PRIVATE GTest::gmock)
-      target_precompile_headers(precompiled_test PRIVATE <future> <gmock/gmock.h>)
-    endif()
+  penumbra_set_kind(${target} ${kind})
+  if(PENUMBRA_PRECOMPILE)
+    penumbra_precompile(${target} ${kind} ${tier})
   endif()
-  target_precompile_headers(${target} REUSE_FROM precompiled_${kind})
 endfunction()
-set(PENUMBRA_HEADERS <algorithm> <atomic> <chrono> <coroutine> <deque> <filesystem> <functional> <map> <memory>
-  <mutex> <optional> <random> <set> <span> <thread> <unordered_map> <variant> <boost/container/small_vector.hpp>
-  <boost/intrusive/list.hpp> <boost/json.hpp> <boost/outcome/basic_result.hpp> <fmt/format.h>)
 
 # Compiles the sources of `target` several at a time, since most of the time goes into headers that they share.
 function(penumbra_unite target)
@@ -182,13 +178,19 @@ function(penumbra_module path)
   list(FILTER compiled INCLUDE REGEX "\\.cc$")
   list(TRANSFORM ARG_USES PREPEND penumbra_ OUTPUT_VARIABLE uses)
   list(TRANSFORM uses REPLACE "/" "_")
+  set(tier base)
+  if(name STREQUAL "sync" OR "sync" IN_LIST ARG_USES)
+    set(tier sync)
+  endif()
   if(compiled)
     add_library(penumbra_${name} STATIC ${compiled})
     target_link_libraries(penumbra_${name} PUBLIC penumbra_options ${uses} PRIVATE ${ARG_LIBS})
     if(ARG_COLD)
-      penumbra_compile_as(penumbra_${name} cold)
+      penumbra_compile_as(penumbra_${name} cold ${tier})
+    elseif(name IN_LIST PENUMBRA_DATA_PATH)
+      penumbra_compile_as(penumbra_${name} trained ${tier})
     else()
-      penumbra_compile_as(penumbra_${name} hot)
+      penumbra_compile_as(penumbra_${name} hot ${tier})
     endif()
     if(PENUMBRA_UNITE)
       penumbra_unite(penumbra_${name} ${compiled})
@@ -212,7 +214,7 @@ function(penumbra_module path)
     list(FILTER tests INCLUDE REGEX "(^|/)tests/.*\\.(cc)$")
     if(tests)
       add_executable(${name}_test ${tests})
-      penumbra_compile_as(${name}_test test)
+      penumbra_compile_as(${name}_test test ${tier})
       if(PENUMBRA_UNITE)
         penumbra_unite(${name}_test ${tests})
       endif()

@@ -12,4 +12,5 @@ add_custom_target(penumbra_version BYPRODUCTS ${version_file} VERBATIM COMMENT "
 add_executable(penumbra main.cc ${version_file})
 add_dependencies(penumbra penumbra_version)
 target_link_libraries(penumbra PRIVATE penumbra_app)
-penumbra_compile_as(penumbra cold)
+penumbra_compile_as(penumbra cold sync)
+set_target_properties(penumbra PROPERTIES INTERPROCEDURAL_OPTIMIZATION "${PENUMBRA_LTO}")

@@ -43,26 +43,26 @@ file(GLOB round_sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} w
 list(REMOVE_ITEM round_sources round/main.cc)
 add_library(sim_rounds OBJECT ${round_sources})
 target_link_libraries(sim_rounds PUBLIC penumbra_app sim_cluster sim_etcd sim_os Boost::json)
-penumbra_compile_as(sim_rounds cold)
+penumbra_compile_as(sim_rounds cold sync)
 
 add_executable(sim_round round/main.cc)
 target_link_libraries(sim_round PRIVATE sim_rounds sim_program)
-penumbra_compile_as(sim_round cold)
+penumbra_compile_as(sim_round cold sync)
 
 file(GLOB fleet_sources CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} fleet/*.cc)
 list(REMOVE_ITEM fleet_sources fleet/main.cc)
 add_library(sim_fleet OBJECT ${fleet_sources})
 target_link_libraries(sim_fleet PUBLIC sim_rounds)
-penumbra_compile_as(sim_fleet cold)
+penumbra_compile_as(sim_fleet cold sync)
 
 add_executable(sim_incident fleet/main.cc)
 target_link_libraries(sim_incident PRIVATE sim_fleet sim_rounds sim_program)
-penumbra_compile_as(sim_incident cold)
+penumbra_compile_as(sim_incident cold sync)
 
 file(GLOB scenarios CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} scenarios/*.cc)
 add_executable(sim_scenarios_test ${scenarios})
 target_link_libraries(sim_scenarios_test PRIVATE sim_fleet sim_rounds sim_program GTest::gmock GTest::gtest GTest::gtest_main)
-penumbra_compile_as(sim_scenarios_test test)
+penumbra_compile_as(sim_scenarios_test test sync)
 add_test(NAME sim_scenarios COMMAND sim_scenarios_test)
 
 if(PENUMBRA_UNITE)

@@ -50,7 +50,7 @@ def _with_precompiled(flags: list[str], kind: str, folder: Path) -> list[str]:
     """`flags`, and the libraries' headers that the build precompiles for that kind of target."""
     # clang-tidy reads only what its own version has precompiled.
     compiler = Path(shutil.which(PROGRAM) or PROGRAM).resolve().with_name("clang++")
-    header = next(BUILD.rglob(f"precompiled_{kind}.dir/cmake_pch.hxx"), None)
+    header = next(BUILD.rglob(f"precompiled_{kind}_base.dir/cmake_pch.hxx"), None)
     if header is None or not compiler.exists():
         return flags
     _output([compiler, *flags, "-fpch-instantiate-templates", "-x", "c++-header", header, "-o", folder / kind])

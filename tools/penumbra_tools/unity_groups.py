@@ -7,7 +7,7 @@ neither defines for itself (in an unnamed namespace, as static or by #define) a 
 import re
 from pathlib import Path
 
-LARGEST = 180_000  # bytes of sources in a group: one group must not keep one core busy when the others are done
+LARGEST = 400_000  # bytes of sources in a group: one group must not keep one core busy when the others are done
 
 COMMENT_OR_TEXT = re.compile(r"""//[^\n]*|/\*.*?\*/|\bR"(\w*)\(.*?\)\1"|'\\?"'|"(?:\\.|[^"\\\n])*\"""", re.DOTALL)
 WORD = re.compile(r"[A-Za-z_]\w*")
