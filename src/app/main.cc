@@ -15,6 +15,8 @@
 #include "app/server.h"
 #include "app/version.h"
 #include "cli/cli.h"
+#include "control/store/state_format.h"
+#include "upgrade/state/state_upgrade.h"
 
 namespace {
 
@@ -41,6 +43,7 @@ int serve(const std::vector<std::string>& args, std::ostream& out, std::ostream&
 }
 
 int run(const std::vector<std::string>& args) {
+    control::set_state_upgrade(upgrade::upgrade_state);
     cli::Surroundings around;
     around.version = app::version_with_commit();
     around.other_verbs = app::other_verbs(around, serve<app::Purpose::serve>, serve<app::Purpose::replay>);

@@ -163,7 +163,8 @@ class Coordinator {
     Task<Status> check_tenant_rules(std::string stored, const Migrations* migrations);
     /// The leader before may have died between the fleet's record of a change and ours.
     Task<Status> follow_fleet();
-    /// Older releases gave named tenants their rows in a table that a migration of whole tables covers, too.
+    /// Derives the ownership of a state without table records, which requires a schema. A migration of whole tables
+    /// becomes a rest if named tenants have rows in one of its tables.
     Task<Status> keep_shared_tables();
     void follow_proof(routing::ScopeId scope);
     Task<void> close_unbuilt(routing::Side to, std::vector<routing::ScopeId> arriving);

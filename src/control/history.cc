@@ -37,10 +37,8 @@ void History::mark_switches() {
     for (const auto& [id, migration] : book_.all()) {
         const auto at = migration.sync.switched_at;
         if (!at || std::exchange(marked_switches_[id], *at) == *at) continue;
-        // Earlier releases store only the second.
-        const bool was_failover = migration.sync.was_failover || migration.sync.failed_over_at;
-        add_mark(
-            {*at, was_failover ? Mark::Kind::failover : Mark::Kind::switch_, routing::primary_of(migration.phase), 1});
+        const auto kind = migration.sync.was_failover ? Mark::Kind::failover : Mark::Kind::switch_;
+        add_mark({*at, kind, routing::primary_of(migration.phase), 1});
     }
 }
 

@@ -113,7 +113,7 @@ json::object to_json(const control::Migration& migration, const journal::Owed& o
     out["copy"] = json::object{{"state", control::to_string(migration.copy.state)},
                                {"rows", migration.copy.rows},
                                {"finished_at", optional_time(migration.copy.finished_at)},
-                               {"outdated", text_or_null(migration.copy.outdated)},
+                               {"outdated", nullptr},
                                {"error", text_or_null(migration.copy.error)}};
     out["verify"] = json::object{{"state", control::to_string(migration.verify.state)},
                                  {"rows", migration.verify.rows},

@@ -69,8 +69,8 @@ std::string outdated(const json::value& migration, std::string_view what) {
 std::string describe_copy(const json::value& migration) {
     const auto state = text(migration, "copy/state");
     if (state == "none" || state == "-") return "not yet";
-    return fmt::format("{}, {}{}{}{}", state, counted(count(migration, "copy/rows"), "row"),
-                       since(migration, "copy/finished_at"), failure(migration, "copy"), outdated(migration, "copy"));
+    return fmt::format("{}, {}{}{}", state, counted(count(migration, "copy/rows"), "row"),
+                       since(migration, "copy/finished_at"), failure(migration, "copy"));
 }
 
 std::string describe_verify(const json::value& migration) {

@@ -67,8 +67,6 @@ sync::Checkpoint::Tables CheckpointRows::decode() const {
         auto& table = tables[{row.keyspace.substr(prefix.size()), row.table}];
         if (row.tenant.empty()) {
             table.done.add(row.range);
-        } else if (prefix.empty()) {
-            table.tenants.insert(row.tenant);
         } else {
             decode_note(row.tenant, table);
         }
@@ -81,7 +79,6 @@ std::set<CheckpointRow> CheckpointRows::encode(const sync::Checkpoint::Tables& t
     for (const auto& [name, table] : tables) {
         const auto& [keyspace, table_name] = name;
         for (const auto& range : table.done.ranges()) rows.insert({range_prefix_ + keyspace, table_name, range, {}});
-        for (const auto& tenant : table.tenants) rows.insert({keyspace, table_name, {}, tenant});
         if (table.rows > 0) rows.insert({note_prefix_ + keyspace, table_name, {}, fmt::format("rows {}", table.rows)});
         for (const auto& [token, last] : table.last_rows) {
             auto note = "after" + hex_word(last.partition);

@@ -16,12 +16,9 @@ namespace penumbra::control {
 /// | keyspace column | tenant column | meaning |
 /// |---|---|---|
 /// | `KS` | empty | a copied token range |
-/// | `KS` | a tenant | a copied partition, stored by an earlier release |
 /// | `verify-START:KS` | empty | a token range that was equal in the verify of that start time |
 /// | `copy:KS`, `verify-START:KS` | `rows N` | the rows in the checkpoint |
 /// | `copy:KS`, `verify-START:KS` | `after KEY CLUSTERING...` | in hex: a partition is done up to this row |
-///
-/// Earlier releases match no keyspace with a colon, so they use only the copied ranges.
 class CheckpointRows {
   public:
     CheckpointRows() = default;

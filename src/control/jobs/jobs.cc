@@ -80,11 +80,10 @@ bool awaits_crashed_write(const Migration& migration, const OwedWrites& owed) {
     return std::chrono::abs(age) < owed.follow_ups().window();
 }
 
-/// Earlier releases stored only the job's total, `otherwise`.
-std::uint64_t rows_in(const sync::Checkpoint::Tables& tables, std::uint64_t otherwise) {
+std::uint64_t rows_in(const sync::Checkpoint::Tables& tables) {
     std::uint64_t rows = 0;
     for (const auto& [name, table] : tables) rows += table.rows;
-    return rows > 0 || tables.empty() ? rows : otherwise;
+    return rows;
 }
 
 /// A sample stands for its tables.
@@ -295,7 +294,7 @@ Task<Result<JobView>> Jobs::start(Migration migration, JobKind kind, bool repair
     const auto verify_began = goes_on || is_copy ? migration.verify.started_at : record.started_at;
     job->stored = CheckpointRows(kind, verify_began, portions);
     const auto tables = job->stored.decode();
-    job->rows_before = record.report.rows = rows_in(tables, is_copy && goes_on ? migration.copy.rows : 0);
+    job->rows_before = record.report.rows = rows_in(tables);
 
     const bool discards_newer = mandate == RepairMandate::discard_newer;
     std::optional<Event> began;
@@ -481,7 +480,7 @@ Task<Status> Jobs::prepare(RunningPtr job, MoverOrder* order) {
     AWAIT_VALUE(const auto stored, book_.on_store(&StateStore::portions, scope));
     job->stored = CheckpointRows(JobKind::copy, std::nullopt, stored);
     auto tables = job->stored.decode();
-    job->rows_before = rows_in(tables, job->rows_before);
+    job->rows_before = rows_in(tables);
     order->checkpoint = job->checkpoint = std::make_shared<sync::Checkpoint>(std::move(tables));
     co_return ok();
 }

@@ -12,7 +12,7 @@ namespace penumbra::control {
 /// A part of a table's schema that Penumbra has suspended for a move, and how to restore it.
 struct Adjustment {
     /// In the order in which they are restored. A vector index requires that CDC is not turned off.
-    /// Only earlier releases suspend `tombstone_gc`.
+    /// `tombstone_gc` is only ever restored. Its records come from an upgraded state.
     enum class Kind : std::uint8_t { tombstone_gc, cdc, vector_index, index, view };
     routing::Side side = routing::Side::target;
     std::string keyspace = {};

@@ -19,7 +19,7 @@
 /// - ScyllaDB refuses old timestamps in a table with CDC. So CDC and vector indexes are suspended while the table
 ///   awaits a copy. If applications depend on them there, that takes the operator's consent.
 /// - With `defer_indexes`, indexes and views are dropped while a table that serves no reads awaits its first copy.
-/// - A `tombstone_gc` that an earlier release has changed is restored at once.
+/// - A suspended `tombstone_gc` is restored at once.
 /// - With tablets, ScyllaDB creates a table's Paxos table inside its first conditional write, which takes seconds. A
 ///   shadow gets no such write, so its Paxos tables are created after the copy.
 namespace penumbra::control {

@@ -69,7 +69,7 @@ bool has_late_writer(const cql::Table& table, const Guesses& guesses, Nanos usag
     return std::ranges::any_of(seen.of_table(Observation::Kind::late_write, table.keyspace, table.name), is_late);
 }
 
-/// Earlier releases did not record Kind::marker_ttl. They waited for the table's default TTL after their copy.
+/// A shadowing from before Kind::records_key_only_rows has no Kind::marker_ttl. The table's default TTL stands for it.
 bool awaits_earlier_copy(const cql::Table& table, const Guesses& guesses) {
     const auto& copied_at = guesses.migration.copy.finished_at;
     if (table.default_ttl == 0 || guesses.side != Side::target || !copied_at) return false;
@@ -96,7 +96,7 @@ Markers markers_of(const cql::Table& table, const Guesses& guesses) {
     const auto kind = Observation::guessed_markers_on(guesses.side);
     const bool is_inherited = awaits_earlier_copy(table, guesses);
     const bool is_on_both = lacks_originals(table, guesses);
-    // The first releases recorded no guesses. Past the capacity, one in the default scope stands for all scopes.
+    // Such a copy may have no guesses either. Past the capacity, one in the default scope stands for all scopes.
     const bool has_guesses =
         is_on_both ||
         (is_inherited && table.columns.size() == table.partition_key().size() + table.clustering().size()) ||

@@ -57,8 +57,7 @@ struct CopyRecord {
     CopyState state = CopyState::none;
     std::uint64_t rows = 0;
     std::optional<WallMicros> finished_at;
-    std::string outdated = {};  ///< set only by older releases, and always with a doubt
-    std::string error = {};     ///< of one that failed: why
+    std::string error = {};  ///< of one that failed: why
     bool was_stopped() const { return error == kStopped; }
     bool operator==(const CopyRecord&) const = default;
 };

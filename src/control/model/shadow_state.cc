@@ -109,7 +109,7 @@ class Transition {
 
     void operator()(const event::CopyEnded& job) {
         if (copy_.state != CopyState::running) return;
-        copy_ = {job.state, job.rows, now_, {}, job.error};
+        copy_ = {job.state, job.rows, now_, job.error};
         if (!job.is_exact) doubt(Cause::unknown, "a write of the copy had an unknown outcome");
         if (job.state != CopyState::done || !is_shadowed() || !std::exchange(sync_.is_partial, false)) return;
         sync_.is_rebuilt = false;
@@ -414,7 +414,6 @@ class Transition {
                  .has_only_copy = sync_.has_only_copy && keeps_only_copy,
                  .switched_at = sync_.switched_at,
                  .was_failover = sync_.was_failover};
-        copy_.outdated.clear();
     }
 
     Migration& migration_;
@@ -437,59 +436,6 @@ void assert_invariants(const Migration& migration) {
 
 void apply(Migration& migration, const Event& event, WallMicros now) {
     std::visit(Transition(migration, now), event);
-    assert_invariants(migration);
-}
-
-void derive_proof(Migration& migration) {
-    auto& sync = migration.sync;
-    const auto& verify = migration.verify;
-    const bool is_clean = verify.state == VerifyState::clean;
-    if (!routing::is_shadowed(migration.phase)) {
-        sync = {.cleaned_at = sync.cleaned_at, .has_only_copy = migration.phase == Phase::target_only && !is_clean};
-        return;
-    }
-    std::optional<Doubt> doubt;
-    if (const auto* open = sync.doubts.open(); open && (!is_clean || verify.started_at < open->since)) doubt = *open;
-    sync.doubts = {};
-    sync.proven_at.reset();
-    const bool has_rows = migration.phase == Phase::target_primary ||
-                          (migration.phase == Phase::shadow_sync && migration.copy.state != CopyState::none);
-    sync.is_rebuilt = sync.is_partial && doubt && migration.copy.state != CopyState::done;
-    sync.is_partial = migration.copy.state != CopyState::done && (sync.is_partial || !has_rows);
-    if (verify.state == VerifyState::differences)
-        sync.doubts.add({.cause = Cause::differs,
-                         .why = "the last verify found differences",
-                         .since = verify.finished_at.value_or(0)});
-    if (doubt) {
-        sync.has_only_copy = !sync.is_rebuilt && (doubt->cause == Cause::unknown || sync.failed_over_at);
-        sync.doubts.add({.why = doubt->why, .since = doubt->since});
-        if (verify.state != VerifyState::none && verify.outdated.empty() && verify.started_at < doubt->since)
-            migration.verify.outdated = doubt->why;
-    } else if (!sync.is_partial && migration.copy.outdated.empty() && is_clean && verify.outdated.empty() &&
-               verify.started_at >= migration.copy.finished_at) {
-        sync.proven_at = verify.finished_at.value_or(0);
-    } else if (sync.doubts.empty()) {
-        sync.doubts.add({.why = "no verify has found the clusters equal", .since = migration.shadow_since.value_or(0)});
-    }
-    assert_invariants(migration);
-}
-
-void derive_extents(Migration& migration) {
-    auto& sync = migration.sync;
-    auto& verify = migration.verify;
-    if (!routing::is_shadowed(migration.phase)) return;
-    const bool has_ended = verify.state == VerifyState::clean || verify.state == VerifyState::differences;
-    if (has_ended) sync.full_verify = {verify.started_at.value_or(0), verify.finished_at.value_or(0), verify.rows};
-    const bool precedes_verify = verify.state != VerifyState::none && verify.outdated.empty();
-    sync.doubts.update([precedes_verify](Doubt& one) { one.precedes_verify = precedes_verify; });
-    // A second copy erases the end of the first one.
-    const bool follows_copy = migration.copy.state != CopyState::running && sync.proven_at > migration.copy.finished_at;
-    const bool is_only_copied = sync.proven_at && !follows_copy && !has_ended;
-    if (is_only_copied || (!sync.proven_at && sync.doubts.leave_shadow_whole())) {
-        sync.proven_at.reset();
-        sync.doubts.add({Cause::unexplained, kNeverCompared, Extent::all(), migration.shadow_since.value_or(0), false,
-                         verify.state != VerifyState::none});
-    }
     assert_invariants(migration);
 }
 

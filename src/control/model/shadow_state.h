@@ -166,11 +166,6 @@ using Event =
 /// The only function that changes a migration's phase, its records of jobs, or its SyncRecord.
 void apply(Migration& migration, const Event& event, WallMicros now);
 
-/// Derives the proof of a migration that a release without SyncRecord::proven_at has stored.
-void derive_proof(Migration& migration);
-/// Completes a migration that a release with one proof for all rows has stored. Its copy no longer counts as proof.
-void derive_extents(Migration& migration);
-
 /// Whether the clusters were compared after the last copy, and nothing has happened since that could make them differ.
 bool is_verified(const Migration& migration);
 

@@ -94,7 +94,7 @@ TableRecord::Origin TableWatch::origin_of(const TableName& name, const TableReco
     }
     if (is_on_source || changes_.is_changing(name.first, name.second) || is_pending(routing::Side::source, name))
         return own;
-    // The first releases stored no tables, and a backup lacks those that clients have created since.
+    // An upgraded state may have no tables, and a backup lacks those that clients have created since.
     const auto& table = *table_on(routing::Side::target, schemas_, name);
     const bool backup_may_lack_it = book_.service.first_look == ServiceRecord::Look::over &&
                                     (is_first_sight || !schemas_[0] || schemas_[0]->has_keyspace(name.first));

@@ -40,10 +40,9 @@ Result<Rollout> plan_from(const boost::json::object& row) {
     spec.allowed_errors = count_column(row, "allowed_errors");
     spec.waits = row.at("waits").as_bool();
     spec.repairs = row.at("repairs").as_bool();
-    // An earlier release stored neither.
-    spec.is_preloaded = row.contains("preloaded") && row.at("preloaded").as_bool();
-    spec.allows_empty = !row.contains("allows_empty") || row.at("allows_empty").as_bool();
-    spec.keeps_standbys = row.contains("keeps_standbys") && row.at("keeps_standbys").as_bool();
+    spec.is_preloaded = row.at("preloaded").as_bool();
+    spec.allows_empty = row.at("allows_empty").as_bool();
+    spec.keeps_standbys = row.at("keeps_standbys").as_bool();
     spec.rows_per_second = optional_count(row, "rows_per_second");
     spec.parallelism = optional_count(row, "parallelism");
     for (const auto& text : row.at("windows").as_array()) {

@@ -44,11 +44,10 @@ Result<ClusterRecords> decode_clusters(std::string_view text) {
             const auto& one = in.at(side);
             records[side] = {one.at("retired").as_bool(), one.at("rebuilt").as_bool()};
             records[side].adopted_hosts = json::value_to<std::vector<std::string>>(one.at("hosts"));
-            read_if_stored(one, "known_hosts", records[side].known_hosts);
-            if (!one.as_object().contains("name")) continue;
-            records[side].name = one.at("name").as_string().c_str();
-            records[side].datacenter = one.at("datacenter").as_string().c_str();
-            records[side].rack = one.at("rack").as_string().c_str();
+            read_member(one, "known_hosts", records[side].known_hosts);
+            read_member(one, "name", records[side].name);
+            read_member(one, "datacenter", records[side].datacenter);
+            read_member(one, "rack", records[side].rack);
         }
     });
 }

@@ -1,47 +1,29 @@
 #include "control/store/job_store.h"
 
 #include <algorithm>
+#include <set>
 
 #include "control/store/record_rows.h"
 
 namespace penumbra::control {
 
 namespace {
-/// The last job id that the index covers.
-constexpr std::string_view kJobsIndexedNote = "notes/jobs_indexed";
 /// Above this number of running jobs, one scan is faster than single reads.
 constexpr std::size_t kMaxSingleReads = 64;
 }  // namespace
 
-Result<bool> JobStore::open(Batch& batch) {
-    const auto& notes = rows_.routing();
-    TRY(const auto last_id, read_number(notes, kLastJobId));
-    TRY(const auto indexed, read_number(notes, kJobsIndexedNote));
+Status JobStore::open(Batch& batch) {
+    TRY(const auto last_id, read_number(rows_.routing(), kLastJobId));
     has_all_ = last_id == 0;
-    const auto stored = rows_with_prefix(notes, kRunningJobNotes);
-    std::set<JobId> ids;
-    for (const auto& [key, value] : stored) ids.emplace(parse_number(key.substr(kRunningJobNotes.size())).value_or(0));
-    TRY(const bool all_run, load_indexed(ids));
-    if (all_run && indexed == last_id) return false;
-
-    TRY(load_all());
-    Rows index;
-    for (const auto& job : running()) set_note(index, row_key(kRunningJobNotes, job.id.value()), "yes");
-    batch.replace(stored, index);
-    batch.add(number_change(kJobsIndexedNote, last_id));
-    return true;
-}
-
-/// Returns false if one of the jobs has ended.
-Result<bool> JobStore::load_indexed(const std::set<JobId>& ids) {
-    if (ids.size() > kMaxSingleReads) {
+    const auto index = rows_with_prefix(rows_.routing(), kRunningJobNotes);
+    if (index.size() > kMaxSingleReads) {
         TRY(load_all());
     }
-    for (const auto id : ids) {
-        TRY(const auto job, find(id));
-        if (!job || job->state != JobState::running) return false;
+    for (const auto& [key, value] : index) {
+        TRY(const auto job, find(JobId(parse_number(key.substr(kRunningJobNotes.size())).value_or(0))));
+        if (!job || job->state != JobState::running) batch.add({key});
     }
-    return true;
+    return ok();
 }
 
 Status JobStore::remember(const Rows& rows) {
@@ -69,7 +51,6 @@ void JobStore::put(Batch& batch, const Rows& before, JobRecord job) {
 
 Result<JobId> JobStore::create(Batch& batch, JobRecord job) {
     TRY(const auto id, rows_.next(batch, kLastJobId));
-    batch.add(number_change(kJobsIndexedNote, id));
     job.id = JobId(id);
     put(batch, {}, std::move(job));
     return JobId(id);

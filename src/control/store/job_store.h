@@ -1,6 +1,6 @@
 #pragma once
 
-#include <set>
+#include <map>
 
 #include "control/store/history_records.h"
 #include "control/store/row_store.h"
@@ -9,13 +9,13 @@ namespace penumbra::control {
 
 /// Copies and verifies. Running jobs are always in memory. Finished jobs are read on first use and then cached.
 ///
-/// Notes index the running jobs. Older releases do not maintain the index, so it is rebuilt after they ran a job.
+/// Notes index the running jobs.
 class JobStore {
   public:
     explicit JobStore(RowStore& rows) : rows_(rows) {}
 
-    /// Reads the running jobs. Returns true if the index was stale; the batch then repairs it.
-    Result<bool> open(Batch& batch);
+    /// Reads the running jobs. The batch removes the notes that a crash has left of ended ones.
+    Status open(Batch& batch);
 
     Result<JobId> create(Batch& batch, JobRecord job);
     /// Does nothing if the job is gone.
@@ -34,7 +34,6 @@ class JobStore {
     Status remember(const Rows& rows);
     Status load_all();
     void put(Batch& batch, const Rows& before, JobRecord job);
-    Result<bool> load_indexed(const std::set<JobId>& ids);
 
     RowStore& rows_;
     std::map<JobId, JobRecord, std::greater<>> jobs_;  // newest first

@@ -3,8 +3,8 @@
 #include "control/store/rows.h"
 #include "sync/evidence/observations.h"
 
-/// The stored form of the observations. One note has the first ones, and older releases read only that. If it is full,
-/// 64 further notes have all of them, so that each row fits into a request to etcd and a change rewrites few rows.
+/// The stored form of the observations. A hash spreads them over up to 64 notes, so that each row fits into a request
+/// to etcd and a change rewrites few rows.
 namespace penumbra::control {
 
 Rows observation_rows(const sync::Observations::Seen& seen);

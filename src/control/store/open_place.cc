@@ -1,6 +1,7 @@
 #include "control/store/open_place.h"
 
 #include <algorithm>
+#include <ranges>
 
 #include <fmt/format.h>
 
@@ -9,6 +10,7 @@
 #include "control/store/etcd_backend.h"
 #include "control/store/record_rows.h"
 #include "control/store/sqlite_backend.h"
+#include "control/store/state_format.h"
 #include "sync/evidence/last_writes.h"
 #include "sync/evidence/written_rows.h"
 
@@ -88,12 +90,28 @@ Result<RoutingState> checked_state(const StatePlace& place, const Rows& rows, Op
     return state;
 }
 
+/// Brings the routing rows to today's format in memory. Returns the transactions that store the upgrade.
+Result<std::vector<RowChanges>> plan_upgrade(const StatePlace& place, Backend& backend, Rows& routing) {
+    TRY(const bool is_old, needs_upgrade(routing));
+    if (!is_old) return std::vector<RowChanges>();
+    for (const auto table : {kJobRows, kCheckpointRows}) {
+        TRY(auto rows, backend.scan(table));
+        routing.merge(rows);
+    }
+    TRY(auto steps, upgrade_steps(routing));
+    for (const auto& step : steps) apply_changes(step, routing);
+    std::erase_if(routing, [](const auto& row) { return !is_routing_row(row.first); });
+    if (place.etcd) return steps;
+    return std::vector<RowChanges>{steps | std::views::join | std::ranges::to<RowChanges>()};
+}
+
 struct Inspected {
     std::unique_ptr<Backend> backend;
     EtcdBackend* not_taken = nullptr;  ///< `backend`, if a single process has yet to take it
     Rows rows = {};
     RoutingState state = {};
     bool lacks_journal = false;
+    std::vector<RowChanges> upgrade = {};  ///< `rows` have these changes, and `backend` does not yet
 };
 
 /// Reads and checks the state. A leader evicts the owner before it reads. A single process changes nothing in etcd.
@@ -112,6 +130,7 @@ Result<Inspected> inspect_place(const StatePlace& place, const storage::StateDir
         TRY(seen.backend, SqliteBackend::open(directory.path()));
     }
     TRY(seen.rows, seen.backend->routing_rows());
+    TRY(seen.upgrade, plan_upgrade(place, *seen.backend, seen.rows));
     TRY(seen.state, checked_state(place, seen.rows, purpose));
     if (seen.not_taken) {
         TRY(seen.lacks_journal, check_journal(place, seen.state, seen.not_taken->other_journal()));
@@ -133,7 +152,7 @@ Result<OpenPlace> open_place(const StatePlace& place, storage::StateDirectory& d
     const bool defers = place.etcd && !leads;
     if (defers) warn_unless_deferred(directory.defer_run());
     TRY(auto inspected, inspect_place(place, directory, purpose));
-    auto& [backend, not_taken, rows, state, lacks_journal] = inspected;
+    auto& [backend, not_taken, rows, state, lacks_journal, upgrade] = inspected;
     if (not_taken) {
         const auto& last_run = not_taken->last_run();
         if (lacks_journal || (!last_run.empty() && !directory.knows_writes_of(last_run))) {
@@ -146,11 +165,17 @@ Result<OpenPlace> open_place(const StatePlace& place, storage::StateDirectory& d
         }
         TRY(not_taken->take());
     }
+    const bool has_crashed = !leads && (lacks_journal || backend->was_cut_off());
+    if (has_crashed) backend->set_recovery_pending(true);
+    for (const auto& step : upgrade) {
+        TRY(backend->write_when_possible(step));
+    }
+    if (!upgrade.empty())
+        Log("state").info("upgraded the state; earlier releases cannot open it", {kv("format", kStateFormat)});
     OpenPlace opened;
     opened.rows = std::make_unique<RowStore>(std::move(backend), std::move(rows));
     opened.migrations = std::make_unique<MigrationStore>(*opened.rows, std::move(state.migrations));
-    if (!leads && (lacks_journal || opened.rows->backend().was_cut_off())) {
-        opened.rows->backend().set_recovery_pending(true);
+    if (has_crashed) {
         TRY(record_crash(opened, state.tables, sync::LastWrites::of_previous(directory), lacks_journal));
         opened.rows->backend().set_recovery_pending(false);
     }
@@ -158,12 +183,16 @@ Result<OpenPlace> open_place(const StatePlace& place, storage::StateDirectory& d
 }
 
 Status begin_replacing(Backend& backend, std::string_view origin, Rows stored, const Rows& wanted) {
+    TRY(check_format(stored));
     auto mark = note_change(kMovingFromNote, origin);
     mark.before = mark.after;  // a rollback must not remove the mark of an earlier attempt
     TRY(backend.write({mark, {.key = std::string(kCheckpointRows), .is_prefix = true}}));
     std::erase_if(
         stored, [](const auto& row) { return row.first == kMovingFromNote || row.first.starts_with(kCheckpointRows); });
-    for (const auto& step : in_steps(difference(stored, wanted))) {
+    auto changes = difference(stored, wanted);
+    // The next attempt must not take remaining rows of an earlier format for today's.
+    std::ranges::stable_partition(changes, [](const RowChange& change) { return change.key != kFormatNote; });
+    for (const auto& step : in_steps(std::move(changes))) {
         TRY(backend.write(step));
     }
     return ok();

@@ -14,8 +14,8 @@ struct OpenPlace {
 enum class OpenFor : std::uint8_t { serving, moving_out };
 
 /// Takes the place, after checking that its state is complete, current, and belongs to the journal in `directory`.
-/// Outside a fleet, it then stores the consequences of a crash or a lost journal. The caller then begins the run of
-/// `directory`.
+/// It then stores the upgrade of an earlier format, and outside a fleet the consequences of a crash or a lost journal.
+/// The caller then begins the run of `directory`.
 Result<OpenPlace> open_place(const StatePlace& place, storage::StateDirectory& directory, OpenFor purpose);
 
 /// Marks the backend as incomplete, with `origin` as the cause, and makes its rows equal `wanted`. `stored` has its

@@ -17,8 +17,6 @@ namespace json = boost::json;
 namespace {
 
 constexpr std::string_view kTableNotes = "notes/table:";
-constexpr std::string_view kServiceNote = "notes/service";
-constexpr std::string_view kDdlNotes = "notes/pending_ddl:";
 
 Rows ddl_rows(const std::vector<schema::OwedSchemaChange>& changes) {
     Rows rows;
@@ -37,7 +35,7 @@ Result<std::vector<schema::OwedSchemaChange>> ddl_in(const Rows& rows) {
     for (const auto& [key, note] : notes) {
         TRY(const auto texts, decode_texts(note));
         const auto at = parse_number(key);
-        if (texts.size() < 7 || !at)
+        if (texts.size() < 8 || !at)
             return fail(Errc::corrupt, fmt::format("state store: {}{} cannot be read", kDdlNotes, key));
         auto& change = changes.emplace_back();
         change.at = static_cast<std::int64_t>(*at);
@@ -48,7 +46,7 @@ Result<std::vector<schema::OwedSchemaChange>> ddl_in(const Rows& rows) {
         change.error = texts[4];
         TRY(change.primary_table, cql::Uuid::parse(texts[5]));
         TRY(change.other_table, cql::Uuid::parse(texts[6]));
-        if (texts.size() > 7) change.creator = texts[7];
+        change.creator = texts[7];
     }
     return changes;
 }
@@ -68,25 +66,20 @@ ServiceRecord service_from(const json::value& in) {
         for (const auto& node : in.at("node_starts").at(side).as_object())
             record.node_starts[side].emplace(std::string(node.key()), node.value().as_int64());
     }
-    read_if_stored(in, "hosts", record.hosts);
-    read_if_stored(in, "synced_until", record.synced_until);
-    read_if_stored(in, "replicas", record.replicas);
-    read_if_stored(in, "inherited_ddl", record.inherited_ddl);
-    read_if_stored(in, "former_tenants", record.former_tenants);
-    if (const auto* rings = in.as_object().if_contains("rings")) {
-        for (std::size_t side = 0; side < record.rings.size(); ++side) {
-            const auto& ring = rings->at(side);
-            record.rings[side] = {json::value_to<std::vector<std::string>>(ring.at("hosts")), ring.at("at").as_int64()};
-        }
+    read_member(in, "hosts", record.hosts);
+    read_member(in, "synced_until", record.synced_until);
+    read_member(in, "replicas", record.replicas);
+    read_member(in, "inherited_ddl", record.inherited_ddl);
+    read_member(in, "former_tenants", record.former_tenants);
+    for (std::size_t side = 0; side < record.rings.size(); ++side) {
+        const auto& ring = in.at("rings").at(side);
+        record.rings[side] = {json::value_to<std::vector<std::string>>(ring.at("hosts")), ring.at("at").as_int64()};
     }
-    if (const auto* removals = in.as_object().if_contains("removals")) {
-        for (const auto& one : removals->as_array()) {
-            const auto text = [&one](std::size_t at) { return std::string(one.at(at).as_string()); };
-            record.removals.push_back({{text(0), text(1)}, one.at(2).as_int64()});
-        }
+    for (const auto& one : in.at("removals").as_array()) {
+        const auto text = [&one](std::size_t at) { return std::string(one.at(at).as_string()); };
+        record.removals.push_back({{text(0), text(1)}, one.at(2).as_int64()});
     }
-    if (const auto* look = in.as_object().if_contains("first_look"))
-        record.first_look = static_cast<ServiceRecord::Look>(look->to_number<int>());
+    record.first_look = static_cast<ServiceRecord::Look>(in.at("first_look").to_number<int>());
     return record;
 }
 

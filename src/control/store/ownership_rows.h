@@ -5,6 +5,8 @@
 
 namespace penumbra::control {
 
+inline constexpr std::string_view kServiceNote = "notes/service", kDdlNotes = "notes/pending_ddl:";
+
 /// A record without a table on either cluster removes the row.
 RowChange table_change(const TableName& name, const TableRecord& record);
 Result<TableRecords> tables_in(const Rows& rows);

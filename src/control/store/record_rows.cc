@@ -10,6 +10,7 @@
 #include "control/store/ownership_rows.h"
 #include "control/store/records.h"
 #include "control/store/row_json.h"
+#include "control/store/state_format.h"
 #include "control/store/sync_note.h"
 
 namespace penumbra::control {
@@ -18,30 +19,16 @@ namespace json = boost::json;
 
 namespace {
 
-constexpr std::string_view kPaceNotes = "notes/job_pace:", kSyncNotes = "notes/sync:";
+constexpr std::string_view kPaceNotes = "notes/job_pace:";
 constexpr std::string_view kRestNotes = "notes/rest:", kFollowsNotes = "notes/follows:";
 constexpr std::string_view kStandbyNotes = "notes/standby:";
-/// A cleanup is stored as a verify with this note. An older release can read that, and does not resume it.
-constexpr std::string_view kCleanupJobNotes = "notes/job_cleanup:";
 /// A migration without this note splits partitions.
 constexpr std::string_view kWholePartitionsNotes = "notes/whole_partitions:";
-constexpr auto* kVerifyOutdatedNotes = "notes/verify_outdated:";
-
-/// A doubt that is newer than the checkpoint of a resumed verify, or null. An older release would end that doubt with
-/// the rest of the verify, unless the verify is stored as outdated.
-const Doubt* doubt_behind_checkpoint(const Migration& migration) {
-    const auto& verify = migration.verify;
-    const bool is_unfinished = verify.state == VerifyState::running || verify.state == VerifyState::failed;
-    if (!is_unfinished || !verify.outdated.empty()) return nullptr;
-    const auto found = std::ranges::find(migration.sync.doubts, false, &Doubt::precedes_verify);
-    return found == migration.sync.doubts.end() ? nullptr : &*found;
-}
 
 /// `migration` may be const.
 auto text_notes(auto& migration) {
-    return std::array{std::pair{"notes/copy_outdated:", &migration.copy.outdated},
-                      std::pair{"notes/copy_error:", &migration.copy.error},
-                      std::pair{kVerifyOutdatedNotes, &migration.verify.outdated},
+    return std::array{std::pair{"notes/copy_error:", &migration.copy.error},
+                      std::pair{"notes/verify_outdated:", &migration.verify.outdated},
                       std::pair{"notes/verify_error:", &migration.verify.error}};
 }
 
@@ -142,9 +129,8 @@ Result<JobRecord> decode_job(const json::object& row, const Rows& notes) {
     job.error = text_column(row, "error");
     TRY(const auto pace, read_note(notes, row_key(kPaceNotes, job.id.value())));
     job.pace = decode_pace(pace);
-    TRY(const auto kept, read_note(notes, row_key(kCleanupJobNotes, job.id.value())));
-    if (!kept.empty()) {
-        job.kind = JobKind::cleanup;
+    if (job.kind == JobKind::cleanup) {
+        TRY(const auto kept, read_note(notes, row_key(kCleanupJobNotes, job.id.value())));
         TRY(job.kept_tables, decode_texts(kept));
     }
     return job;
@@ -213,8 +199,6 @@ Rows rows_of(const Migration& migration) {
                            {"last_at", if_switched(last.at)}};
     Rows rows{{row_key(kMigrationRows, id), json::serialize(row)}};
     for (const auto& [prefix, text] : text_notes(migration)) set_note(rows, row_key(prefix, id), *text);
-    if (const auto* doubt = doubt_behind_checkpoint(migration))
-        set_note(rows, row_key(kVerifyOutdatedNotes, id), doubt->why);
     set_note(rows, row_key(kWholePartitionsNotes, id), migration.scope.splits_partitions ? "" : "yes");
     set_note(rows, row_key(kRestNotes, id), migration.scope.is_rest ? "yes" : "");
     set_note(rows, row_key(kFollowsNotes, id), encode_ids(migration.follows));
@@ -226,7 +210,7 @@ Rows rows_of(const Migration& migration) {
 Rows rows_of(const JobRecord& job) {
     const auto id = job.id.value();
     const json::object row{{"id", id},
-                           {"kind", to_string(job.kind == JobKind::cleanup ? JobKind::verify : job.kind)},
+                           {"kind", to_string(job.kind)},
                            {"repair", job.repair ? 1 : 0},
                            {"scope", job.scope.value()},
                            {"migration", job.migration},
@@ -264,16 +248,14 @@ Rows rows_of(const AuditEntry& entry) {
     return rows;
 }
 
-std::string default_phase_note(std::optional<routing::Phase> phase, std::string_view keyspace_map) {
-    return fmt::format("{}{}{}", encode_phase(phase), keyspace_map.empty() ? "" : " ", keyspace_map);
-}
-
 Rows rows_of(const RoutingState& state) {
     Rows rows;
+    apply_changes({format_change()}, rows);
     for (const auto& migration : state.migrations) rows.merge(rows_of(migration));
     for (const auto& [key, number] : plain_counters(state)) apply_changes({number_change(key, *number)}, rows);
     set_note(rows, kEpochNote, std::to_string(state.epoch.value()));
-    set_note(rows, kDefaultPhaseNote, default_phase_note(state.default_phase, state.keyspace_map));
+    set_note(rows, kDefaultPhaseNote, encode_phase(state.default_phase));
+    set_note(rows, kKeyspaceMapNote, state.keyspace_map);
     set_note(rows, kDefaultSinceNote, std::to_string(state.default_since));
     set_note(rows, kTenantColumnNote, state.tenant_column);
     set_note(rows, kClustersNote, encode_clusters(state.clusters));
@@ -304,6 +286,11 @@ Result<std::vector<AuditEntry>> audit_in(const Rows& rows) {
 }
 
 Result<RoutingState> routing_state_in(const Rows& rows) {
+    TRY(const bool is_old, needs_upgrade(rows));
+    if (is_old) {
+        TRY(const auto current, upgraded(rows));
+        return routing_state_in(current);
+    }
     TRY(auto state, routing_notes_in(rows));
     TRY(state.migrations, migrations_in(rows));
     return state;
@@ -317,9 +304,8 @@ Result<RoutingState> routing_notes_in(const Rows& rows) {
     TRY(const auto epoch, read_number(rows, kEpochNote));
     state.epoch = routing::Epoch(epoch);
     TRY(const auto phase, read_note(rows, kDefaultPhaseNote));
-    const auto space = phase.find(' ');
-    TRY(state.default_phase, decode_phase(phase.substr(0, space)));
-    if (space != std::string::npos) state.keyspace_map = phase.substr(space + 1);
+    TRY(state.default_phase, decode_phase(phase));
+    TRY(state.keyspace_map, read_note(rows, kKeyspaceMapNote));
     TRY(const auto since, read_number(rows, kDefaultSinceNote));
     state.default_since = static_cast<WallMicros>(since);
     TRY(state.tenant_column, read_note(rows, kTenantColumnNote));

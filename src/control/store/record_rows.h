@@ -16,15 +16,15 @@ Rows rows_of(const RoutingState& state);
 Result<std::vector<Migration>> migrations_in(const Rows& rows);
 Result<std::vector<JobRecord>> jobs_in(const Rows& rows, const Rows& notes);
 Result<std::vector<AuditEntry>> audit_in(const Rows& rows);
+/// Also takes rows of an earlier format, see upgraded().
 Result<RoutingState> routing_state_in(const Rows& rows);
 /// Leaves out the migrations.
 Result<RoutingState> routing_notes_in(const Rows& rows);
 
 /// Each running job has this note, so that opening a store need not read finished jobs.
 inline constexpr std::string_view kRunningJobNotes = "notes/job_running:";
-
-/// The keyspace map follows the phase, so that a release without maps refuses the state. It would write to the target's
-/// own keyspaces.
-std::string default_phase_note(std::optional<routing::Phase> phase, std::string_view keyspace_map);
+/// Each cleanup has this note, with the tables that it keeps.
+inline constexpr std::string_view kCleanupJobNotes = "notes/job_cleanup:";
+inline constexpr std::string_view kSyncNotes = "notes/sync:";
 
 }  // namespace penumbra::control

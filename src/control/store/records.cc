@@ -1,8 +1,5 @@
 #include "control/store/records.h"
 
-#include <algorithm>
-#include <span>
-
 #include <boost/describe.hpp>
 #include <boost/json.hpp>
 #include <boost/mp11/algorithm.hpp>
@@ -37,14 +34,13 @@ Result<json::value> parse(std::string_view text, std::string_view what) {
     return value;
 }
 
-/// Earlier releases stored none of these lists.
-void read_counts(const json::object& object, std::string_view key, std::span<std::uint64_t> counts) {
-    const auto* value = object.if_contains(key);
-    const auto* list = value ? value->if_array() : nullptr;
-    for (std::size_t i = 0; list && i < std::min(list->size(), counts.size()); ++i) {
-        boost::system::error_code not_a_count;
-        counts[i] = (*list)[i].to_number<std::uint64_t>(not_a_count);
-    }
+template <class T>
+bool read_field(const json::object& object, std::string_view key, T& field) {
+    const auto* stored = object.if_contains(key);
+    if (!stored) return false;
+    const auto value = json::try_value_to<T>(*stored);
+    if (value) field = *value;
+    return value.has_value();
 }
 
 }  // namespace
@@ -134,19 +130,14 @@ Result<sync::Report> decode_report(std::string_view text) {
     const auto* object = value.if_object();
     if (!object) return damaged("a report");
     sync::Report report;
-    boost::system::error_code error;
+    bool is_whole = read_field(*object, "by_kind", report.by_kind) && read_field(*object, "sample", report.sample) &&
+                    read_field(*object, "rows_read", report.read.rows) &&
+                    read_field(*object, "bytes_read", report.read.bytes) &&
+                    read_field(*object, "link_bytes", report.read.link_bytes);
     using Counts = boost::describe::describe_members<sync::Report, boost::describe::mod_public>;
-    boost::mp11::mp_for_each<Counts>([&](auto count) {
-        const auto* number = object->if_contains(count.name);
-        if (number && !error) report.*count.pointer = number->template to_number<std::uint64_t>(error);
-    });
-    if (error) return damaged("a report");
-    read_counts(*object, "by_kind", report.by_kind);
-    read_counts(*object, "rows_read", report.read.rows);
-    read_counts(*object, "bytes_read", report.read.bytes);
-    read_counts(*object, "link_bytes", report.read.link_bytes);
-    if (const auto* share = object->if_contains("sample"); share && share->is_number())
-        report.sample = share->to_number<double>();
+    boost::mp11::mp_for_each<Counts>(
+        [&](auto count) { is_whole &= read_field(*object, count.name, report.*count.pointer); });
+    if (!is_whole) return damaged("a report");
     for (const auto& sample : etcd::list(value, "samples")) {
         if (!sample.is_object()) return damaged("a difference");
         const auto text_at = [&](std::string_view key) { return etcd::text(sample, key); };

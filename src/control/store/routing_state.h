@@ -25,7 +25,7 @@ struct RoutingState {
     routing::Epoch epoch{0};                 ///< 0 in an empty store
     std::vector<Migration> migrations = {};  ///< by id
     ClusterRecords clusters = {};
-    /// Also counts changes that keep the epoch, such as a doubt or a retired cluster. Older releases do not raise it.
+    /// Also counts changes that keep the epoch, such as a doubt or a retired cluster.
     std::uint64_t version = 0;
     std::optional<routing::Phase> default_phase = {};
     WallMicros default_since = 0;
@@ -43,8 +43,7 @@ struct RoutingState {
 /// Errc::conflict if a process with this map, which may be null, would look elsewhere for rows that the target has got.
 Status check_keyspace_map(const RoutingState& stored, const cql::KeyspaceMap* map);
 
-/// Compares the epoch, then the version. Neither decreases in a healthy store. The exception is a leader of an older
-/// release: it lowers the epoch by one when it rolls back a write that etcd did not confirm.
+/// Compares the epoch, then the version. Neither decreases in a healthy store.
 bool is_older(const RoutingState& state, const RoutingState& than);
 
 /// Returns checksummed bytes, which need not be UTF-8.

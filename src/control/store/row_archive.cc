@@ -4,11 +4,11 @@
 #include <fmt/ranges.h>
 #include <openssl/sha.h>
 
+#include "control/store/state_format.h"
+
 namespace penumbra::control {
 
 namespace {
-
-constexpr std::string_view kArchiveVersion = "1";
 
 std::string sha256_of(std::string_view bytes) {
     std::array<unsigned char, SHA256_DIGEST_LENGTH> digest{};
@@ -35,14 +35,15 @@ Result<std::string> take_sized(std::string_view& rest) {
 std::string pack_rows(std::string_view kind, const Rows& rows) {
     std::string body;
     for (const auto& [key, value] : rows) body += fmt::format("{} {}\n{} {}\n", key.size(), key, value.size(), value);
-    return fmt::format("{} {} {}\n", kind, kArchiveVersion, sha256_of(body)) + body;
+    return fmt::format("{} {} {}\n", kind, kStateFormat, sha256_of(body)) + body;
 }
 
 Result<Rows> unpack_rows(std::string_view kind, std::string_view bytes) {
     auto header = take_until(bytes, '\n');
     if (take_until(header, ' ') != kind) return fail(Errc::corrupt, fmt::format("this is not a {} file", kind));
-    if (take_until(header, ' ') != kArchiveVersion)
-        return fail(Errc::unsupported, "the format version is unknown; use the penumbra release that wrote the file");
+    const auto format = parse_number(take_until(header, ' '));
+    if (!format) return fail(Errc::corrupt, "the first line has no format number: the file is damaged");
+    TRY(check_format(*format));
     if (header != sha256_of(bytes))
         return fail(Errc::corrupt, "the checksum does not match: the file is damaged or truncated");
     Rows rows;

@@ -39,10 +39,9 @@ inline std::optional<std::int64_t> optional_column(const boost::json::object& ro
     return row.at(name).as_int64();
 }
 
-/// For a member that an earlier release did not store.
 template <class T>
-void read_if_stored(const boost::json::value& in, std::string_view name, T& member) {
-    if (const auto* stored = in.as_object().if_contains(name)) member = boost::json::value_to<T>(*stored);
+void read_member(const boost::json::value& in, std::string_view name, T& member) {
+    member = boost::json::value_to<T>(in.at(name));
 }
 
 }  // namespace penumbra::control

@@ -1,5 +1,7 @@
 #include "control/store/row_store.h"
 
+#include "control/store/state_format.h"
+
 namespace penumbra::control {
 
 void Batch::replace(const Rows& before, const Rows& after) {
@@ -23,6 +25,12 @@ Status RowStore::commit(Batch batch, Write how) {
     // A recovery may stay queued until the process ends. etcd must not look older than the local copy then.
     if (batch.raises_version && how != Write::recovery && !batch.changes.empty()) {
         TRY(next(batch, kVersionNote));
+    }
+    // A new state stays empty until its first change, so that a move or restore can still take its place.
+    if (!batch.changes.empty() && !routing_.contains(kFormatNote)) {
+        auto format = format_change();
+        format.before = format.after;  // A rollback keeps the counters, and they require the format.
+        batch.changes.insert(batch.changes.begin(), std::move(format));
     }
     std::vector<RowChanges> steps;
     if (how != Write::atomic) {

@@ -12,7 +12,7 @@
 
 namespace penumbra::control {
 
-/// JSON objects by "TABLE/PRIMARY KEY", such as "migrations/7". Older releases share this layout (see README.md).
+/// JSON objects by "TABLE/PRIMARY KEY", such as "migrations/7". README.md lists them.
 using Rows = std::map<std::string, std::string, std::less<>>;
 
 inline constexpr std::string_view kMigrationRows = "migrations/", kJobRows = "jobs/", kAuditRows = "audit/",
@@ -22,9 +22,9 @@ inline constexpr std::string_view kMigrationRows = "migrations/", kJobRows = "jo
 inline constexpr std::string_view kLastMigrationId = "sequence/migrations", kLastJobId = "sequence/jobs",
                                   kLastAuditId = "sequence/audit";
 inline constexpr std::string_view kEpochNote = "notes/epoch", kVersionNote = "notes/version",
-                                  kDefaultPhaseNote = "notes/default_phase", kDefaultSinceNote = "notes/default_since",
+                                  kDefaultPhaseNote = "notes/phase", kDefaultSinceNote = "notes/default_since",
                                   kTenantColumnNote = "notes/tenant_column", kClustersNote = "notes/clusters",
-                                  kFailoverNote = "notes/failover", kObservationsNote = "notes/observations",
+                                  kFailoverNote = "notes/failover", kKeyspaceMapNote = "notes/keyspace_map",
                                   kMovingFromNote = "notes/moving_from", kMovedToNote = "notes/moved_to";
 inline constexpr std::string_view kRolloutNotes = "notes/rollout:", kCleanupNotes = "notes/cleanup:";
 /// Outside kRoutingRanges, so that followers do not read them.

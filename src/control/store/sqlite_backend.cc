@@ -3,15 +3,13 @@
 #include <fmt/ranges.h>
 
 #include "control/store/row_json.h"
+#include "control/store/state_format.h"
 
 namespace penumbra::control {
 
 namespace {
 
 constexpr std::string_view kStateFile = "state.db";
-constexpr int kVersion = 1;
-/// The same tables, of a state that has moved away or has not wholly come.
-constexpr int kMovedVersion = 2;
 // STRICT: a text in a number's place is an error when it is written, not when it is read.
 constexpr const char* kSchema = R"sql(
 CREATE TABLE notes (key TEXT PRIMARY KEY, value TEXT NOT NULL) STRICT;
@@ -41,22 +39,25 @@ CREATE TABLE audit (
 CREATE INDEX audit_by_migration ON audit (migration, id);
 )sql";
 
+/// 0 in a new file. The tables are the same in all formats.
+Result<std::uint64_t> read_format(storage::Database& db) {
+    auto query = db.query("PRAGMA user_version");
+    TRY(const bool found, query.step());
+    const auto format = static_cast<std::uint64_t>(found ? query.integer(0) : 0);
+    TRY(check_format(format));
+    return format;
+}
+
+Status write_format(storage::Database& db) {
+    return db.execute(fmt::format("PRAGMA user_version = {}", kStateFormat));
+}
+
 Status make_tables(storage::Database& db) {
-    int version = 0;
-    {
-        auto query = db.query("PRAGMA user_version");
-        TRY(const bool row, query.step());
-        if (row) version = static_cast<int>(query.integer(0));
-    }
-    if (version > kMovedVersion) {
-        return fail(Errc::unsupported,
-                    fmt::format("written by a newer penumbra (format version {}; this release supports up to {})",
-                                version, kMovedVersion));
-    }
-    if (version > 0) return ok();
+    TRY(const auto format, read_format(db));
+    if (format > 0) return ok();
     TRY(auto transaction, db.begin());
     TRY(db.execute(kSchema));
-    TRY(db.execute(fmt::format("PRAGMA user_version = {}", kVersion)));
+    TRY(write_format(db));
     return transaction.commit();
 }
 
@@ -109,6 +110,7 @@ Result<std::unique_ptr<SqliteBackend>> SqliteBackend::open(const std::filesystem
 Result<std::unique_ptr<SqliteBackend>> SqliteBackend::snapshot(const std::filesystem::path& directory) {
     TRY(auto db, storage::Database::open_to_read(directory / kStateFile));
     TRY(db.execute("BEGIN"));
+    TRY(read_format(db));
     return over(std::move(db), false);
 }
 
@@ -168,11 +170,12 @@ Result<Rows> SqliteBackend::scan(std::string_view prefix) {
 
 Status SqliteBackend::write(const RowChanges& changes) {
     TRY(auto transaction, db_.begin());
+    TRY(const auto format, read_format(db_));
+    if (format != kStateFormat) {
+        TRY(write_format(db_));
+    }
     for (const auto& change : changes) {
         TRY(apply(change));
-        if (change.key == kMovingFromNote || change.key == kMovedToNote) {
-            TRY(update_version());
-        }
     }
     return transaction.commit();
 }
@@ -213,12 +216,6 @@ Status SqliteBackend::insert(const Table& table, std::string_view key, std::stri
     };
     TRY(decode_row<void>(key, json, bind));
     return query.run();
-}
-
-/// The first release ignores the notes of a move, but it refuses kMovedVersion.
-Status SqliteBackend::update_version() {
-    TRY(const bool is_moved, db_.query("SELECT 1 FROM notes WHERE key IN ('moving_from', 'moved_to')").step());
-    return db_.execute(fmt::format("PRAGMA user_version = {}", is_moved ? kMovedVersion : kVersion));
 }
 
 }  // namespace penumbra::control

@@ -20,6 +20,7 @@ class SqliteBackend final : public Backend {
     Result<Rows> routing_rows() override;
     Result<Rows> scan(std::string_view prefix) override;
     Result<Rows> get(std::string_view key) override { return scan(key); }
+    /// Applies the changes in order, so a key may occur twice. Raises the format number of the file.
     Status write(const RowChanges& changes) override;
     bool was_cut_off() const override { return was_cut_off_; }
     void set_recovery_pending(bool is_pending) override { db_.keep_log(is_pending); }
@@ -34,7 +35,6 @@ class SqliteBackend final : public Backend {
     Status describe(const std::string& name);
     Status apply(const RowChange& change);
     Status insert(const Table& table, std::string_view key, std::string_view json);
-    Status update_version();
 
     storage::Database db_;
     bool was_cut_off_;

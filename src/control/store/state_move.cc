@@ -4,6 +4,7 @@
 #include "control/store/open_place.h"
 #include "control/store/record_rows.h"
 #include "control/store/sqlite_backend.h"
+#include "control/store/state_format.h"
 
 namespace penumbra::control {
 
@@ -30,6 +31,7 @@ Status transfer(RowStore& source, Backend& target, const StatePlace& from, const
 /// Returns the destination's rows if they may be replaced.
 Result<Rows> check_destination(const RowStore& source, Backend& target, const StatePlace& from, const StatePlace& to) {
     TRY(auto stored, target.scan(""));
+    TRY(check_format(stored));
     TRY(const auto begun_from, read_note(stored, kMovingFromNote));
     if (begun_from == to_string(from)) return stored;
     TRY(const auto gone_to, read_note(source.routing(), kMovedToNote));

@@ -16,6 +16,7 @@
 #include "control/store/record_rows.h"
 #include "control/store/row_archive.h"
 #include "control/store/sqlite_backend.h"
+#include "control/store/state_format.h"
 #include "control/store/takeovers.h"
 #include "storage/whole_file.h"
 
@@ -174,6 +175,7 @@ Status check_no_rollback(const RoutingState& backup, const RoutingState& known, 
 
 Status check_restorable(const StatePlace& place, const Rows& stored, const RoutingState& backup,
                         const RoutingState& copy, RestoreOptions options) {
+    TRY(check_format(stored));
     TRY(const auto unfinished, read_note(stored, kMovingFromNote));
     if (!stored.empty() && unfinished != "restore" && !options.force)
         return fail(Errc::conflict, fmt::format("{} already has a state; --force replaces it", to_string(place)));
@@ -206,10 +208,16 @@ Status write_backup(const std::filesystem::path& file, std::string_view bytes) {
 }
 
 Result<RoutingState> rebuild_etcd(const etcd::Options& etcd, const RoutingState& state, WallMicros now) {
+    // The owner of a later format must not be evicted.
+    EtcdKeys keys(etcd);
+    TRY(keys.connect());
+    TRY(const auto format, keys.rows_below(kFormatNote, 0));
+    TRY(check_format(format));
     TRY(const auto backend, EtcdBackend::inspect(etcd, OwnerRole::rebuild, nullptr));
     TRY(backend->take());
     TRY(const auto stored, without_checkpoints(*backend));
-    TRY(auto rebuilt, recover(*backend, "rebuild", stored, state, stored, true, now));
+    const auto history = upgraded(stored);  // It fails for a damaged format note, which the rebuild replaces.
+    TRY(auto rebuilt, recover(*backend, "rebuild", stored, state, history ? history.value() : stored, true, now));
     TRY(finish_replacing(*backend));
     return rebuilt;
 }
@@ -217,7 +225,8 @@ Result<RoutingState> rebuild_etcd(const etcd::Options& etcd, const RoutingState&
 }  // namespace
 
 Result<RoutingState> back_up_state(const StatePlace& place, const std::filesystem::path& file) {
-    TRY(const auto rows, snapshot_of(place));
+    TRY(auto stored, snapshot_of(place));
+    TRY(const auto rows, upgraded(std::move(stored)));
     TRY(check_present(rows, to_string(place)));
     if (!rows.contains(kEpochNote))
         return fail(Errc::not_found, fmt::format("there is no state in {}", to_string(place)));
@@ -228,7 +237,8 @@ Result<RoutingState> back_up_state(const StatePlace& place, const std::filesyste
 
 Result<RoutingState> restore_state(const StatePlace& place, const std::filesystem::path& file, RestoreOptions options,
                                    WallMicros now) {
-    TRY(const auto backup, read_backup(file));
+    TRY(auto saved, read_backup(file));
+    TRY(const auto backup, upgraded(std::move(saved)));
     TRY(auto state, routing_state_in(backup));
     std::unique_ptr<storage::StateDirectory> directory;
     RoutingState copy;

@@ -28,15 +28,6 @@ using routing::ScopeId;
 
 namespace {
 
-/// Older releases may have stored the reason of a failure with the job alone.
-void add_reason(const JobRecord& job, Migration& migration) {
-    auto& copy = migration.copy;
-    auto& verify = migration.verify;
-    if (job.kind == JobKind::copy && copy.state == CopyState::failed && copy.error.empty()) copy.error = job.error;
-    if (job.kind == JobKind::verify && verify.state == VerifyState::failed && verify.error.empty())
-        verify.error = job.error;
-}
-
 /// Whether the checkpoints of a copy, verify or cleanup still describe work to be done.
 bool keeps_checkpoints(const Migration& before, const Migration& after) {
     return routing::primary_of(before.phase) == routing::primary_of(after.phase) &&
@@ -86,19 +77,8 @@ struct StateStore::State {
 
 Status StateStore::State::open_jobs() {
     Batch index;
-    TRY(const bool was_stale, jobs.open(index));
-    if (!was_stale) return ok();
-    Batch reasons;
-    for (auto& migration : migrations.all()) {
-        if (migration.copy.state != CopyState::failed && migration.verify.state != VerifyState::failed) continue;
-        for (const auto kind : {JobKind::copy, JobKind::verify}) {
-            TRY(const auto job, jobs.last(migration.id, kind));
-            if (job) add_reason(*job, migration);
-        }
-        migrations.update(reasons, migration.id, [&](Migration& stored) { stored = migration; });
-    }
-    TRY(commit(std::move(reasons), RowStore::Write::recovery));
-    return commit(std::move(index), RowStore::Write::recovery);
+    TRY(jobs.open(index));
+    return rows.commit(std::move(index), RowStore::Write::recovery);
 }
 
 Status StateStore::State::commit(Batch batch, RowStore::Write how) {
@@ -212,7 +192,8 @@ Result<StateStore> StateStore::open(const StatePlace& place, const std::shared_p
 Result<std::vector<Migration>> StateStore::peek(const std::filesystem::path& directory) {
     TRY(const auto backend, SqliteBackend::snapshot(directory));
     TRY(const auto rows, backend->routing_rows());
-    return migrations_in(rows);
+    TRY(auto state, routing_state_in(rows));
+    return std::move(state.migrations);
 }
 
 void StateStore::when_lost(const std::function<void(const Error&)>& tell) {
@@ -257,7 +238,8 @@ Result<StateStore::Rest> StateStore::begin(Phase phase, std::string_view tenant_
         }
     }
     Batch batch;
-    batch.add(note_change(kDefaultPhaseNote, default_phase_note(phase, map)));
+    batch.add(note_change(kDefaultPhaseNote, routing::to_string(phase)));
+    batch.add(note_change(kKeyspaceMapNote, map));
     batch.add(note_change(kDefaultSinceNote, std::to_string(now)));
     batch.add(note_change(kTenantColumnNote, tenant_column));
     TRY(state_->next_epoch(batch));
@@ -455,9 +437,7 @@ Result<JobId> StateStore::begin_job(const JobRecord& job, const Migration& migra
 Status StateStore::end_job(const JobRecord& job, const Migration& migration) {
     Batch batch;
     TRY(state_->update_progress(batch, job));
-    auto ended = migration;
-    add_reason(job, ended);
-    state_->put(batch, ended);
+    state_->put(batch, migration);
     TRY(state_->commit(std::move(batch)));
     state_->prune_if_due();
     return ok();

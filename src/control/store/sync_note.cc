@@ -5,7 +5,6 @@
 
 #include "base/capacities.h"
 #include "base/enum_names.h"
-#include "control/model/shadow_state.h"
 #include "etcd/json_fields.h"
 
 namespace penumbra::control {
@@ -61,7 +60,7 @@ sync::Extent decode_extent(const json::value& in) {
     return sync::Extent(std::move(tables));
 }
 
-json::object encode_proof(const Migration& migration) {
+json::object encode_record(const Migration& migration) {
     const auto& record = migration.sync;
     json::array doubts;
     for (const auto& doubt : record.doubts)
@@ -73,25 +72,37 @@ json::object encode_proof(const Migration& migration) {
                                       {"precedes_verify", doubt.precedes_verify},
                                       {"replicas", doubt.is_of_replicas},
                                       {"old_rows", doubt.is_of_old_rows}});
-    json::object proof{{"doubts", std::move(doubts)},
-                       {"doubts_only", record.verifies_doubts_only},
-                       {"proven_at", record.proven_at.value_or(-1)},
-                       {"only_copy", record.has_only_copy}};
+    json::object note{{"doubts", std::move(doubts)},
+                      {"doubts_only", record.verifies_doubts_only},
+                      {"proven_at", record.proven_at.value_or(-1)},
+                      {"only_copy", record.has_only_copy},
+                      {"partial", record.is_partial},
+                      {"unconfirmed", record.is_unconfirmed},
+                      {"rebuilt", record.is_rebuilt},
+                      {"repaired", record.repair_has_run},
+                      {"newer_values", record.has_newer_values},
+                      {"uneven_replicas", record.has_uneven_replicas},
+                      {"promoting", record.is_promoting},
+                      {"cleaned_at", record.cleaned_at},
+                      {"switched_at", record.switched_at.value_or(0)},
+                      {"was_failover", record.was_failover},
+                      {"writer_died_at", record.writer_died_at},
+                      {"failed_over_at", record.failed_over_at.value_or(0)}};
     if (const auto& found = record.divergence; found.total() > 0)
-        proof["divergence"] = json::array{found.only_on_shadow, found.only_on_primary, found.changed};
+        note["divergence"] = json::array{found.only_on_shadow, found.only_on_primary, found.changed};
     if (const auto& verify = record.full_verify) {
         json::array tables;
         for (const auto& [name, rows] : verify->largest_tables)
             tables.push_back(json::array{name.first, name.second, rows});
-        proof["full_verify"] = json::object{{"started_at", verify->started_at},
-                                            {"finished_at", verify->finished_at},
-                                            {"rows", verify->rows},
-                                            {"tables", std::move(tables)}};
+        note["full_verify"] = json::object{{"started_at", verify->started_at},
+                                           {"finished_at", verify->finished_at},
+                                           {"rows", verify->rows},
+                                           {"tables", std::move(tables)}};
     }
-    return proof;
+    return note;
 }
 
-void decode_doubts(const json::value& proof, SyncRecord& record) {
+void decode_proof(const json::value& proof, SyncRecord& record) {
     for (const auto& doubt : proof.at("doubts").as_array())
         record.doubts.add({parse_enum<Cause>(etcd::text(doubt, "cause")).value_or(Cause::unknown),
                            etcd::text(doubt, "why"), decode_extent(doubt.at("rows")), doubt.at("since").as_int64(),
@@ -110,94 +121,38 @@ void decode_doubts(const json::value& proof, SyncRecord& record) {
         record.full_verify->largest_tables[table_name_in(table)] = table.at(2).to_number<std::uint64_t>();
 }
 
-/// An earlier release has one doubt and one text for known differences.
-void decode_older_doubts(const json::value& in, Migration& migration) {
-    const auto name = etcd::text(in, "cause");
-    const auto cause = name == "in_flight"      ? Cause::in_flight
-                       : name == "lost_journal" ? Cause::shadow_lost
-                                                : Cause::unknown;
-    if (const auto& why = in.at("doubt").as_string(); !why.empty())
-        migration.sync.doubts.add({.cause = cause, .why = std::string(why), .since = in.at("doubt_since").as_int64()});
-    if (auto why = etcd::text(in, "differences"); !why.empty())
-        migration.sync.doubts.add(
-            {.cause = Cause::differs, .why = std::move(why), .since = migration.verify.finished_at.value_or(0)});
-}
-
-std::string_view older_name_of(const Doubts& doubts) {
-    if (doubts.find({Cause::unknown, Cause::differs, Cause::unexplained, Cause::primary_lost})) return "other";
-    return doubts.find({Cause::shadow_lost}) ? "lost_journal" : doubts.empty() ? "other" : "in_flight";
-}
-
-void decode_note(const json::value& in, Migration& migration) {
-    const auto number = [](const json::value& object, const char* name, std::int64_t otherwise) {
-        const auto* found = object.as_object().if_contains(name);
-        return found ? found->as_int64() : otherwise;
-    };
-    const auto* proof = in.as_object().if_contains("proof");
-    auto& record = migration.sync;
-    record.is_partial = in.at("partial").as_bool();
+void decode_record(const json::value& in, SyncRecord& record) {
     if (const auto at = in.at("failed_over_at").as_int64(); at != 0) record.failed_over_at = at;
-    if (const auto at = number(proof ? *proof : in, "proven_at", -1); at >= 0) record.proven_at = at;
-    if (const auto at = number(in, "switched_at", 0); at != 0) record.switched_at = at;
-    record.was_failover = etcd::flag(in, "was_failover");
-    record.writer_died_at = number(in, "writer_died_at", 0);
-    record.cleaned_at = number(in, "cleaned_at", 0);
-    record.is_promoting = etcd::flag(in, "promoting");
-    record.has_only_copy = etcd::flag(proof ? *proof : in, "only_copy");
-    record.is_unconfirmed = etcd::flag(in, "unconfirmed");
-    record.is_rebuilt = etcd::flag(in, "rebuilt");
-    record.has_uneven_replicas = etcd::flag(in, "uneven_replicas");
-    record.has_newer_values = etcd::flag(in, "newer_values");
-    record.repair_has_run = etcd::flag(in, "repaired");
-    if (proof) {
-        decode_doubts(*proof, record);
-    } else {
-        decode_older_doubts(in, migration);
-    }
-    // The first releases have no `proven_at`, and can end shadowing without writing the note.
-    const bool is_left_over = !routing::is_shadowed(migration.phase) && (record.proven_at || !record.doubts.empty());
-    if (!in.as_object().contains("proven_at") || is_left_over) derive_proof(migration);
-    if (!proof) derive_extents(migration);
+    if (const auto at = in.at("proven_at").as_int64(); at >= 0) record.proven_at = at;
+    if (const auto at = in.at("switched_at").as_int64(); at != 0) record.switched_at = at;
+    record.writer_died_at = in.at("writer_died_at").as_int64();
+    record.cleaned_at = in.at("cleaned_at").as_int64();
+    record.is_partial = in.at("partial").as_bool();
+    record.was_failover = in.at("was_failover").as_bool();
+    record.is_promoting = in.at("promoting").as_bool();
+    record.has_only_copy = in.at("only_copy").as_bool();
+    record.is_unconfirmed = in.at("unconfirmed").as_bool();
+    record.is_rebuilt = in.at("rebuilt").as_bool();
+    record.has_uneven_replicas = in.at("uneven_replicas").as_bool();
+    record.has_newer_values = in.at("newer_values").as_bool();
+    record.repair_has_run = in.at("repaired").as_bool();
+    decode_proof(in, record);
 }
 
 }  // namespace
 
 std::string encode_sync(const Migration& migration) {
-    const auto& record = migration.sync;
-    if (record == SyncRecord()) return {};
-    const auto* doubt = record.doubts.open();
-    const auto* differences = record.doubts.find({Cause::differs});
-    const bool is_suspect = record.is_primary_suspect();
-    return json::serialize(json::object{{"partial", record.is_partial},
-                                        {"proven_at", is_suspect ? -1 : record.proven_at.value_or(-1)},
-                                        {"differences", differences ? differences->why : std::string()},
-                                        {"only_copy", record.has_only_copy || is_suspect},
-                                        {"unconfirmed", record.is_unconfirmed},
-                                        {"rebuilt", record.is_rebuilt},
-                                        {"repaired", record.repair_has_run},
-                                        {"newer_values", record.has_newer_values},
-                                        {"uneven_replicas", record.has_uneven_replicas},
-                                        {"promoting", record.is_promoting},
-                                        {"cleaned_at", record.cleaned_at},
-                                        {"switched_at", record.switched_at.value_or(0)},
-                                        {"was_failover", record.was_failover},
-                                        {"writer_died_at", record.writer_died_at},
-                                        {"doubt", doubt ? doubt->why : std::string()},
-                                        {"doubt_since", doubt ? doubt->since : 0},
-                                        {"cause", older_name_of(record.doubts)},
-                                        {"failed_over_at", record.failed_over_at.value_or(0)},
-                                        {"proof", encode_proof(migration)}});
+    return migration.sync == SyncRecord() ? std::string() : json::serialize(encode_record(migration));
 }
 
 Status decode_sync(std::string_view text, Migration& migration) {
     migration.sync = {};
     if (text.empty()) {
-        if (routing::is_shadowed(migration.phase)) derive_proof(migration);
-        derive_extents(migration);
+        if (routing::is_shadowed(migration.phase)) migration.sync.doubts.add({.why = "the state has no proof"});
         return ok();
     }
     try {
-        decode_note(json::parse({text.data(), text.size()}), migration);
+        decode_record(json::parse({text.data(), text.size()}), migration.sync);
     } catch (const std::exception& error) {
         return fail(Errc::corrupt,
                     fmt::format("state store: the note '{}' is damaged: {}", text.substr(0, 80), error.what()));

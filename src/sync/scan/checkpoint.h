@@ -3,8 +3,6 @@
 #include <cstdint>
 #include <map>
 #include <mutex>
-#include <set>
-#include <string>
 #include <utility>
 
 #include "sync/rows/extent.h"
@@ -17,7 +15,6 @@ namespace penumbra::sync {
 struct TableCheckpoint {
     TokenSet done;
     std::map<cql::Token, RowKey> last_rows;  ///< of partitions that are done up to this row
-    std::set<std::string> tenants;           ///< finished partitions, as earlier releases stored them
     std::uint64_t rows = 0;
     bool operator==(const TableCheckpoint&) const = default;
 };

@@ -20,7 +20,7 @@ constexpr double kLargeShare = 0.75;
 constexpr std::size_t kStripes = 8;
 /// Keys from other scans must not scatter the checkpoint over more ranges than this.
 constexpr std::size_t kMaxUnplannedRanges = 32;
-/// Each running split and each difference leaves a gap in the checkpoint. Earlier releases stored more ranges.
+/// Each running split and each difference leaves a gap in the checkpoint.
 constexpr std::size_t kMaxDoneRanges = 128;
 
 }  // namespace
@@ -36,17 +36,14 @@ Result<TableScan> TableScan::make(ShapePtr shape, const std::vector<std::string>
         const auto token = cql::murmur3_token(key);
         if (!wanted.contains(token)) continue;
         ++scan.tenants_;
-        if (!checkpoint.done.contains(token) && !checkpoint.tenants.contains(tenants[i]))
-            keys.push_back({token, std::move(key)});
+        if (!checkpoint.done.contains(token)) keys.push_back({token, std::move(key)});
     }
-    checkpoint.tenants.clear();
     scan.shape_ = std::move(shape);
     scan.unplanned_ = wanted;
     for (const auto& range : checkpoint.done.ranges()) {
         for (const auto& part : scan.unplanned_.remove(range)) scan.finished_.add(part);
     }
     scan.wanted_ = std::move(wanted);
-    scan.max_done_ranges_ = std::max(checkpoint.done.ranges().size(), kMaxDoneRanges);
     scan.rows_before_ = checkpoint.rows;
     scan.checkpoint_ = std::move(checkpoint);
     if (!scan.shape_->tenants_are_partitions()) {
@@ -322,7 +319,7 @@ void TableScan::count(const Totals& totals) {
 
 void TableScan::mark_done(const TokenRange& range, std::uint64_t rows) {
     checkpoint_.done.add(range);
-    checkpoint_.done.keep_widest(max_done_ranges_);
+    checkpoint_.done.keep_widest(kMaxDoneRanges);
     checkpoint_.rows += rows;
     std::erase_if(checkpoint_.last_rows, [&](const auto& last) { return range.contains(last.first); });
 }

@@ -113,7 +113,6 @@ class TableScan {
     ShapePtr shape_;
     TokenSet wanted_, unplanned_, finished_, unread_;
     TableCheckpoint checkpoint_;
-    std::size_t max_done_ranges_ = 0;
     std::uint64_t rows_before_ = 0;
     std::deque<Planned> planned_;
     std::deque<cql::Token> lookups_;

@@ -19,7 +19,6 @@ function running(job: Job): string {
 
 export function copied({ copy, job, phase }: Migration): string {
   if (job?.kind === "copy") return running(job);
-  if (copy.outdated !== null) return "outdated";
   if (copy.state === "done" || phase === "target_only") return "100 %";
   return copy.state === "none" ? NONE : copy.state;
 }

@@ -59,7 +59,7 @@ async function gatesTo(name: string, to: Phase): Promise<{ to: Phase; gates: Gat
 
 /** Changes whenever the audit log, the gates or the lists of writes may have changed. */
 function versionOf({ epoch, phase, copy, verify, job, set_aside, health }: Migration): unknown[] {
-  return [epoch, phase, copy.state, copy.outdated, verify.state, verify.outdated, verify.finished_at, job?.id, job?.paused, set_aside,
+  return [epoch, phase, copy.state, verify.state, verify.outdated, verify.finished_at, job?.id, job?.paused, set_aside,
     health.served, health.sync, health.at_risk_listed, health.failover?.ready];
 }
 

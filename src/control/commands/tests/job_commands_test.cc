@@ -52,7 +52,6 @@ TEST(Coordinator, WhatHappensWhileAJobRunsVoidsIt) {
             }
         }
         EXPECT_FALSE(w.migration("acme").sync.proven_at);
-        EXPECT_EQ(w.migration("acme").copy.outdated, "");
         EXPECT_EQ(w.migration("acme").verify.outdated, "orders was made again");
         auto stored = w.store->migrations();
         for (const auto& migration : stored.value()) {

@@ -11,14 +11,12 @@ sync::TokenRange tokens_between(int start, int end) {
     return {cql::Token(start), cql::Token(end)};
 }
 
-TEST(CheckpointRows, RowsOfEarlierReleasesAreMerged) {
-    const std::vector<CheckpointRow> released{{"shop", "orders", tokens_between(1, 2), ""},
-                                              {"shop", "orders", tokens_between(2, 3), ""},
-                                              {"shop", "users", {}, "rows 7"}};
-    const CheckpointRows rows(JobKind::copy, std::nullopt, released);
+TEST(CheckpointRows, NeighbouringRangesAreMerged) {
+    const std::vector<CheckpointRow> stored{{"shop", "orders", tokens_between(1, 2), ""},
+                                            {"shop", "orders", tokens_between(2, 3), ""}};
+    const CheckpointRows rows(JobKind::copy, std::nullopt, stored);
     auto tables = rows.decode();
     EXPECT_EQ((tables[{"shop", "orders"}].done), sync::TokenSet(tokens_between(1, 3)));
-    EXPECT_EQ((tables[{"shop", "users"}].tenants), std::set<std::string>{"rows 7"});
     EXPECT_EQ(rows.changes_for(tables).added.size(), 1U);
     EXPECT_EQ(rows.changes_for(tables).obsolete.size(), 2U);
 }
@@ -40,7 +38,6 @@ TEST(CheckpointRows, EachJobReadsOnlyItsOwn) {
     const CheckpointRows later(JobKind::verify, 2000, of_verify);
     EXPECT_TRUE(later.decode().empty());
     EXPECT_EQ(later.changes_for({}).obsolete, of_verify);
-    for (const auto& row : of_verify) EXPECT_NE(row.keyspace, "shop") << "an earlier release would skip it in a copy";
 }
 
 }  // namespace

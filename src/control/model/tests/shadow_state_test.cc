@@ -477,20 +477,6 @@ TEST(ShadowState, StatusEstimatesTheVerifyOfADoubt) {
     EXPECT_NEAR(size.seconds.value(), 50, 0.1);
 }
 
-TEST(ShadowState, AnEarlierReleaseProvesOnlyWhatItVerified) {
-    Migration copied;
-    copied.phase = Phase::shadow_sync;
-    copied.shadow_since = 1;
-    copied.copy = {CopyState::done, 10, 2};
-    auto verified = copied;
-    verified.verify = {VerifyState::clean, 10, 0, 3, 4};
-    derive_proof(copied);
-    derive_proof(verified);
-    EXPECT_FALSE(copied.sync.proven_at);
-    EXPECT_FALSE(copied.sync.is_partial);
-    EXPECT_EQ(verified.sync.proven_at, 4);
-}
-
 TEST(ShadowState, HealthNamesTheTimeOfTheNextAutomaticJob) {
     auto migration = after_letters({"shadow_async", "copy", "copied", "verify"}).migration;
     apply(migration, event::VerifyEnded{VerifyState::differences, 10, 6, "the target cannot read ks.t", true}, 100);

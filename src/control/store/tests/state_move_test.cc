@@ -1,8 +1,3 @@
-#include <cstdlib>
-#include <fstream>
-#include <iterator>
-#include <map>
-
 #include <boost/json/serialize.hpp>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -12,7 +7,6 @@
 #include "control/tests/fakes.h"
 #include "etcd/gateway.h"
 #include "etcd/tests/etcd_server.h"
-#include "storage/sqlite.h"
 
 namespace penumbra::control {
 namespace {
@@ -25,48 +19,6 @@ using testing::TempDirectory;
 /// Everything that a file holds, in an order of its own.
 Rows rows_in(const std::filesystem::path& directory) {
     return SqliteBackend::snapshot(directory).value()->scan("").value();
-}
-
-/// A state.db as the first release (8aa4295) left it: tests/data/released_state.sql.
-void make_released_state(const std::filesystem::path& directory) {
-    const auto* source = std::getenv("PENUMBRA_SOURCE_DIR");  // NOLINT(concurrency-mt-unsafe): one thread
-    const std::filesystem::path root = source ? source : ".";
-    std::ifstream in(root / "src/control/store/tests/data/released_state.sql");
-    ASSERT_TRUE(in) << "run this from the root of the sources, or set PENUMBRA_SOURCE_DIR";
-    const std::string sql(std::istreambuf_iterator<char>(in), {});
-    auto db = storage::Database::open(directory / "state.db").value();
-    ASSERT_TRUE(db.execute(sql));
-}
-
-TEST(StateMove, TakesAReleasedStateIntoEtcdAndBackWhole) {
-    const TempDirectory directory;
-    make_released_state(directory.path());
-    const auto before = rows_in(directory.path());
-    ASSERT_GT(before.size(), 100u);
-    const StatePlace file{directory.path()};
-    const StatePlace etcd{directory.path(), EtcdServer::shared().state("moved")};
-
-    EXPECT_EQ(StateStore::move(file, etcd).value(), before.size());
-    const auto left = StateStore::open(file);
-    ASSERT_FALSE(left);
-    EXPECT_THAT(left.error().what, AllOf(HasSubstr("start with --state etcd://"), HasSubstr("penumbra state move")));
-    {
-        auto store = StateStore::open(etcd).value();
-        EXPECT_EQ(store.migrations().value().at(0).name, "acme");
-        EXPECT_TRUE(store.migrations().value().at(0).scope.splits_partitions);
-        EXPECT_EQ(store.create({.name = "fresh"}).value().id.value(), 4u) << "ids of deleted ones are not given again";
-    }
-    ASSERT_TRUE(StateStore::move(etcd, file));
-    auto after = rows_in(directory.path());
-    EXPECT_EQ(after.erase("migrations/4"), 1u);
-    EXPECT_EQ(after.erase("notes/whole_partitions:4"), 1u);
-    EXPECT_EQ(after.erase("notes/version"), 1u);
-    EXPECT_EQ(after.erase("notes/jobs_indexed"), 1u);
-    after["sequence/migrations"] = before.at("sequence/migrations");
-    after["notes/epoch"] = before.at("notes/epoch");
-    EXPECT_EQ(after, before);
-    EXPECT_TRUE(StateStore::open(file));
-    EXPECT_THAT(StateStore::open(etcd).error().what, HasSubstr("was moved from"));
 }
 
 TEST(StateMove, RefusesADestinationWithAState) {
@@ -95,7 +47,7 @@ TEST(StateMove, ADirectoryWithAStateIsNotPassedOver) {
 
 TEST(StateMove, OneThatWasCutOffIsTakenUp) {
     const TempDirectory directory;
-    make_released_state(directory.path());
+    ASSERT_TRUE(StateStore::open(directory.path()).value().create({.name = "ours"}));
     const auto before = rows_in(directory.path());
     const StatePlace file{directory.path()};
     const StatePlace etcd{directory.path(), EtcdServer::shared().state("cut-off")};

@@ -199,21 +199,19 @@ TEST_P(StateStoreIn, APaceEndsWithAVerifyThatWasCutOff) {
     EXPECT_EQ(store.job_pace(copy).value(), order) << "a copy goes on";
 }
 
-TEST_P(StateStoreIn, AFailureThatOnlyTheJobHasIsFound) {
+TEST_P(StateStoreIn, ACleanupKeepsItsKindAndItsTables) {
+    JobRecord job;
+    job.kind = JobKind::cleanup;
+    job.kept_tables = {"shop.orders"};
     {
         auto store = open();
-        auto migration = store.create(acme()).value();
-        JobRecord job;
+        const auto migration = store.create(acme()).value();
         job.scope = migration.id;
-        job.migration = "acme";
         job.id = store.begin_job(job, migration).value();
-        job.state = JobState::failed;
-        job.error = "no node of the target is up";
-        migration.copy.state = CopyState::failed;  // as versions wrote it that kept no reason with the migration
-        ASSERT_TRUE(store.end_job(job, migration));
     }
-    auto store = open();
-    EXPECT_EQ(store.migrations().value().at(0).copy.error, "no node of the target is up");
+    const auto read = open().running_jobs().value().at(0);
+    EXPECT_EQ(read.kind, JobKind::cleanup);
+    EXPECT_EQ(read.kept_tables, job.kept_tables);
 }
 
 TEST_P(StateStoreIn, TheAuditLogKeepsWhatWasCutOff) {

@@ -1,10 +1,8 @@
 #include "control/store/sync_note.h"
 
-#include <boost/json.hpp>
 #include <gtest/gtest.h>
 
 #include "base/tests/excess.h"
-#include "control/model/health.h"
 #include "control/model/shadow_state.h"
 
 namespace penumbra::control {
@@ -28,13 +26,6 @@ Migration verified_standby() {
 Migration reopened(Migration migration, const std::string& note) {
     EXPECT_TRUE(decode_sync(note, migration));
     return migration;
-}
-
-/// The note as the last release writes it back.
-boost::json::object without_extents(const Migration& migration) {
-    auto note = boost::json::parse(encode_sync(migration)).as_object();
-    note.erase("proof");
-    return note;
 }
 
 TEST(SyncNote, KeepsTheExtentOfEachDoubt) {
@@ -124,30 +115,10 @@ TEST(Doubts, RangesPastTheCapacityAreWidened) {
     EXPECT_EQ(excess.of(Capacity::doubt_ranges), 1U);
 }
 
-TEST(SyncNote, AnEarlierReleaseSeesADoubtAboutAllRows) {
-    auto migration = verified_standby();
-    apply(migration, event::ClusterRestarted{routing::Side::source, sync::Extent::of_table({"ks", "a"})}, 6);
-    const auto back = reopened(migration, boost::json::serialize(without_extents(migration)));
-    EXPECT_TRUE(back.sync.doubts.rows().is_all());
-    EXPECT_TRUE(back.sync.has_only_copy);
-    EXPECT_FALSE(back.sync.proven_at);
-}
-
-TEST(SyncNote, TheVerifyOfAnEarlierReleaseCountsAndItsCopyIsChecked) {
-    const auto verified = verified_standby();
-    EXPECT_TRUE(is_verified(reopened(verified, boost::json::serialize(without_extents(verified)))));
-
-    auto note = without_extents(copied_standby());
-    note["doubt"] = "";
-    note["proven_at"] = 3;
-    const auto copied = reopened(copied_standby(), boost::json::serialize(note));
-    const auto health = health_of(copied, {.now = Micros(Seconds(60)).count()});
-    EXPECT_EQ(health.next_job, NextJob::verify);
-    EXPECT_TRUE(health.starts_next_job);
-
-    auto copying = copied_standby();
-    apply(copying, event::CopyBegan{}, 4);
-    EXPECT_FALSE(reopened(copying, boost::json::serialize(note)).sync.proven_at);
+TEST(SyncNote, AShadowWithoutANoteIsInDoubt) {
+    const auto migration = reopened(verified_standby(), "");
+    EXPECT_TRUE(migration.sync.doubts.rows().is_all());
+    EXPECT_FALSE(migration.sync.proven_at);
 }
 
 }  // namespace

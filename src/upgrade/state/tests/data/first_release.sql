@@ -1,4 +1,4 @@
--- A state.db with the tables of the first release (8aa4295) and rows as it writes them, for state_move_test.cc.
+-- A state.db with the tables of the first release (8aa4295) and rows as it writes them.
 CREATE TABLE notes (key TEXT PRIMARY KEY, value TEXT NOT NULL) STRICT;
 CREATE TABLE migrations (
     id INTEGER PRIMARY KEY AUTOINCREMENT,   -- AUTOINCREMENT: an id is never given out twice, also after a deletion

@@ -1,0 +1,74 @@
+#include "upgrade/state/old_migrations.h"
+
+#include <map>
+#include <string>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "control/store/record_rows.h"
+#include "control/store/row_json.h"
+#include "control/store/sync_note.h"
+#include "upgrade/state/old_proof.h"
+
+namespace penumbra::upgrade {
+
+namespace {
+
+using control::Rows;
+
+constexpr std::string_view kOutdatedCopyNotes = "notes/copy_outdated:";
+
+/// The id and the error of the newest job, by migration and kind.
+using LastJobs = std::map<std::pair<std::uint64_t, std::string>, std::pair<std::uint64_t, std::string>>;
+
+LastJobs last_jobs(const Rows& rows) {
+    LastJobs jobs;
+    const auto see = [&jobs](boost::json::value& value) {
+        const auto& job = value.as_object();
+        auto& last = jobs[{control::count_column(job, "scope"), control::text_column(job, "kind")}];
+        const auto id = control::count_column(job, "id");
+        if (id > last.first) last = {id, control::text_column(job, "error")};
+    };
+    for (const auto& [key, text] : control::rows_with_prefix(rows, control::kJobRows)) edited_json(text, see);
+    return jobs;
+}
+
+/// Decodes a migration with the notes that its proof depends on.
+Result<control::Migration> read_migration(const Rows& rows, const std::string& id) {
+    Rows own;
+    for (const auto* prefix : {"migrations/", "notes/verify_outdated:"}) {
+        if (const auto found = rows.find(prefix + id); found != rows.end()) own.insert(*found);
+    }
+    TRY(auto migrations, control::migrations_in(own));
+    auto& migration = migrations.front();
+    TRY(const auto note, control::read_note(rows, std::string(control::kSyncNotes) + id));
+    TRY(read_old_proof(note, rows.contains(std::string(kOutdatedCopyNotes) + id), migration));
+    return std::move(migration);
+}
+
+/// The first releases stored the reason of a failure with the job alone.
+void add_reason(RowEditor& editor, const LastJobs& jobs, routing::ScopeId id, const std::string& kind) {
+    const auto key = fmt::format("notes/{}_error:{}", kind, id.value());
+    const auto job = jobs.find({id.value(), kind});
+    if (job != jobs.end() && !editor.rows().contains(key)) editor.apply(control::note_change(key, job->second.second));
+}
+
+}  // namespace
+
+void upgrade_migrations(RowEditor& editor) {
+    const auto jobs = last_jobs(editor.rows());
+    for (const auto& [key, text] : control::rows_with_prefix(editor.rows(), control::kMigrationRows)) {
+        const auto id = key.substr(control::kMigrationRows.size());
+        const auto read = read_migration(editor.rows(), id);
+        if (!read) continue;
+        const auto& migration = read.value();
+        if (migration.copy.state == control::CopyState::failed) add_reason(editor, jobs, migration.id, "copy");
+        if (migration.verify.state == control::VerifyState::failed) add_reason(editor, jobs, migration.id, "verify");
+        editor.apply(control::note_change("notes/verify_outdated:" + id, migration.verify.outdated));
+        editor.apply(control::note_change(std::string(control::kSyncNotes) + id, control::encode_sync(migration)));
+    }
+    for (const auto& [key, text] : control::rows_with_prefix(editor.rows(), kOutdatedCopyNotes)) editor.remove(key);
+}
+
+}  // namespace penumbra::upgrade
