@@ -118,11 +118,10 @@ Task<void> AdminServer::stop() {
     // here.
     Worker joiner("admin-stop");
     auto* server = state_->server.get();
-    auto joining = joiner.run([server] {
+    co_await joiner.run([server] {
         server->stop();
         return Unit{};
     });
-    co_await std::move(joining);
     // Whatever the server posted before it ended has run: the joiner's post came after.
     state_->server.reset();
 }

@@ -133,8 +133,7 @@ Task<std::vector<std::string>> LiveClusterView::versions(Deadline by) {
         if (topology->is_scylla) {
             if (node.datacenter != topology->local_datacenter) continue;
             if (std::ranges::find(down, node.endpoint, &cluster::Pool::DownNode::node) != down.end()) continue;
-            auto asking = scylla_version_of(session_.get(), node.endpoint, by);
-            version = co_await std::move(asking);
+            version = co_await scylla_version_of(session_.get(), node.endpoint, by);
         }
         if (!version.empty()) versions.push_back(std::move(version));
     }
@@ -146,20 +145,17 @@ Task<std::vector<std::string>> LiveClusterView::versions(Deadline by) {
 }
 
 Task<Result<cluster::OwnRights>> LiveClusterView::rights(Deadline by) {
-    if (cluster_.authenticator()) {
-        auto reading = cluster::read_own_rights(session_.get(), cluster_.options().pool.credentials.username, by);
-        auto own = co_await std::move(reading);
-        co_return own;
-    }
+    if (cluster_.authenticator())
+        co_return co_await cluster::read_own_rights(session_.get(), cluster_.options().pool.credentials.username, by);
     // Without a name the user comes from our certificate, or the cluster checks no logins.
     cluster::QueryOptions options;
     options.by = by;
-    auto asking = session_->execute("LIST ROLES", {}, options);
-    const auto roles = co_await std::move(asking);
+    const auto roles = co_await session_->execute("LIST ROLES", {}, options);
     if (!roles && roles.error().code == Errc::server) co_return cluster::OwnRights{{}, true, {}};
     if (!roles) co_return fail(roles.error());
-    co_return fail(Errc::unsupported, "the cluster takes Penumbra's role from a certificate, so the role's name is "
-                                      "unknown");
+    co_return fail(Errc::unsupported,
+                   "the cluster takes Penumbra's role from a certificate, so the role's name is "
+                   "unknown");
 }
 
 Task<cluster::OtherClients> LiveClusterView::other_clients(Nanos max_age, Deadline by) {

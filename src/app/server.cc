@@ -158,8 +158,7 @@ Task<Status> Server::await_fleet(StopSignal* stop) {
     AWAIT_VALUE(const auto ring, look_up_ring());
     if (ring->lists_us_first() && !settings_.worker()) co_return ok();
     FleetWait wait(settings_, tls_, place_, settings_.worker() ? std::nullopt : std::optional(ring->first()));
-    auto waited = co_await wait.run(stop);
-    co_return waited;
+    co_return co_await wait.run(stop);
 }
 
 void Server::end_without_state(const Error& why) {
@@ -338,14 +337,11 @@ Task<Unit> Server::close_tables_without_ddl() {
 Task<Result<std::string>> Server::check_removal(schema::SchemaObject subject) {
     auto* own = workflow();
     if (!own || !own->is_running()) co_return fail(Errc::shutting_down, "this proxy does not run the workflow");
-    auto checking = own->coordinator().check_removal_of_rows({subject.keyspace, subject.name});
-    auto why = co_await std::move(checking);
-    co_return why;
+    co_return co_await own->coordinator().check_removal_of_rows({subject.keyspace, subject.name});
 }
 
 Task<void> Server::on_pending_schema() {
-    auto closing = run_on<Unit>(control_, [this] { return close_tables_without_ddl(); });
-    co_await std::move(closing);
+    co_await run_on<Unit>(control_, [this] { return close_tables_without_ddl(); });
 }
 
 Task<Status> Server::start_routing() {
@@ -368,8 +364,7 @@ Task<Result<proxy::ProxyRingPtr>> Server::look_up_ring() {
     const auto by = Deadline::in(control_.clock(), settings_.start_timeout());
     Worker resolver("names");
     for (;;) {
-        auto looking = resolver.run([settings = &settings_, listen] { return proxy_ring(*settings, listen); });
-        auto ring = co_await std::move(looking);
+        auto ring = co_await resolver.run([settings = &settings_, listen] { return proxy_ring(*settings, listen); });
         // DNS may hear of a new name later than we do.
         if (ring || ring.error().code != Errc::unavailable || by.passed(control_.clock().now())) co_return ring;
         co_await sleep(kLookUpAgain);
@@ -477,10 +472,7 @@ Task<Status> Server::start_workers() {
         });
     }
     roles_->start();
-    if (!fleet_) {
-        auto upkeep = co_await workflow_->start_upkeep();
-        co_return upkeep;
-    }
+    if (!fleet_) co_return co_await workflow_->start_upkeep();
     // What was loaded since the first router was made told nobody, and a table unknown to routing is not shadowed.
     co_await schema_loaded();
     co_return ok();
@@ -588,8 +580,7 @@ void Server::collect_clients(metrics::MetricWriter& out) const {
 
 Task<Status> Server::start(StopSignal* stop) {
     AWAIT_OK(start_replaying(stop));
-    auto serving = co_await start_serving();
-    co_return serving;
+    co_return co_await start_serving();
 }
 
 control::OwedWrites& Server::owed() {
@@ -604,8 +595,7 @@ Task<Status> Server::start_replaying(StopSignal* stop) {
         AWAIT_OK(await_fleet(stop));
     }
     AWAIT_OK(start_clusters());
-    auto workers = co_await start_workers();
-    co_return workers;
+    co_return co_await start_workers();
 }
 
 Task<void> Server::stop() {

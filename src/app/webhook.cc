@@ -32,9 +32,7 @@ Status post_blocking(const std::string& text, const std::string& body, const std
 
 Task<Status> Webhook::post(std::string url, std::string body) {
     if (url.empty()) co_return ok();
-    auto posting = worker_.run([url, body, stop = stop_.get_token()] { return post_blocking(url, body, stop); });
-    auto posted = co_await std::move(posting);
-    co_return posted;
+    co_return co_await worker_.run([url, body, stop = stop_.get_token()] { return post_blocking(url, body, stop); });
 }
 
 }  // namespace penumbra::app

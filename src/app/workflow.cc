@@ -130,9 +130,8 @@ Task<Result<std::vector<std::string>>> Workflow::copy_schema(routing::Side to) {
 
 Task<Status> Workflow::alter_schema(routing::Side side, std::string statement) {
     const auto session = open_session(side, nullptr);
-    auto done = co_await schema::run_statement(session.get(), context_.cluster(side).topology(), std::move(statement),
-                                               context_.options.schema_timeout);
-    co_return done;
+    co_return co_await schema::run_statement(session.get(), context_.cluster(side).topology(), std::move(statement),
+                                             context_.options.schema_timeout);
 }
 
 std::unique_ptr<control::Mover> Workflow::make_mover(const control::MoverOrder& order) {
@@ -496,16 +495,14 @@ Task<void> Workflow::stop_commands() {
     is_running_ = false;
     // Closing the store may wait for etcd, and the control shard has to renew the lease meanwhile.
     Worker closer("state-close");
-    auto closing = closer.run([this] {
+    co_await closer.run([this] {
         store_.reset();
         return Unit{};
     });
-    co_await std::move(closing);
 }
 
 Task<void> Workflow::stop_sampler() {
-    auto stopping = run_on<Unit>(*with_.background[0], [this] { return work_->sampler->stop(); });
-    co_await std::move(stopping);
+    co_await run_on<Unit>(*with_.background[0], [this] { return work_->sampler->stop(); });
 }
 
 Task<Unit> Workflow::stop_replay() {
@@ -524,8 +521,7 @@ Task<void> Workflow::stop() {
     is_replaying_ = false;
     if (lease_links_) lease_links_->close();
     if (!work_) co_return;
-    auto stopping = run_on<Unit>(*with_.background[0], [this] { return stop_replay(); });
-    co_await std::move(stopping);
+    co_await run_on<Unit>(*with_.background[0], [this] { return stop_replay(); });
     for (std::size_t i = 0; i < sessions_.size(); ++i) {
         const auto close = [&] {
             sessions_[i] = {};

@@ -55,8 +55,7 @@ Task<void> WriteKeeper::stop() {
     if (!file_) co_return;
     std::array<sync::UnsyncedWrites, 2> unsynced;
     for (const auto side : routing::kSides) unsynced[static_cast<std::size_t>(side)] = writes_.retain(side);
-    auto storing = disk_->run([&] { return file_->store(writes_.tables().all().encode(), unsynced); });
-    const auto stored = co_await std::move(storing);
+    const auto stored = co_await disk_->run([&] { return file_->store(writes_.tables().all().encode(), unsynced); });
     if (!stored) log_.warn("cannot store the last writes for the next start", {kv("error", stored.error())});
 }
 

@@ -21,8 +21,7 @@ Task<Result<cql::Rows>> read_on_node(Session* session, Endpoint node, std::strin
     Bytes request;
     cql::encode_query(request, {}, select, {.consistency = cql::Consistency::one});
     std::optional<Endpoint> asked = node;
-    auto asking = session->send_to(&asked, nullptr, std::move(request), {}, by);
-    AWAIT_VALUE(const auto reply, std::move(asking));
+    AWAIT_VALUE(const auto reply, session->send_to(&asked, nullptr, std::move(request), {}, by));
     co_return cql::Rows::from_response(reply);
 }
 

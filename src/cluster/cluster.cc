@@ -268,8 +268,7 @@ Task<Status> Cluster::load_all() {
     // Registered before anything is read, or a change in between would go unnoticed.
     AWAIT_OK(connection_.register_for_events());
     AWAIT_OK(load_topology());
-    auto loaded = co_await refresh_schema();
-    co_return loaded;
+    co_return co_await refresh_schema();
 }
 
 Task<Status> Cluster::load_topology() {

@@ -40,10 +40,8 @@ bool is_lasting(const Error& error) {
 }
 
 Task<Result<std::vector<Node>>> Dialer::contacts() {
-    if (auto find_gateway = options_.routes.find_gateway) {
-        auto nodes = co_await resolver_.worker().run(std::move(find_gateway));
-        co_return nodes;
-    }
+    if (auto find_gateway = options_.routes.find_gateway)
+        co_return co_await resolver_.worker().run(std::move(find_gateway));
     std::vector<Node> found;
     std::optional<Error> failed;
     for (const auto& contact : options_.contact_points) {

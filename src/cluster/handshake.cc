@@ -69,8 +69,7 @@ Task<Result<std::unique_ptr<Connection>>> Connection::greet(Endpoint to, Connect
     auto connection = std::make_unique<Connection>(std::move(stream), options, nullptr);
     connection->stands_for(to);
     auto starting = connection->start_up(by);
-    auto started = co_await until_stopped(std::move(connection), std::move(starting));
-    co_return started;
+    co_return co_await until_stopped(std::move(connection), std::move(starting));
 }
 
 Task<Result<std::unique_ptr<Connection>>> Connection::open(Endpoint to, ConnectionOptions options, Owner* owner,
@@ -85,8 +84,7 @@ Task<Result<std::unique_ptr<Connection>>> Connection::open(Endpoint to, Connecti
 Task<Status> Connection::enter(Deadline by) {
     AWAIT_OK(log_in(by));
     AWAIT_OK(check_membership(by));
-    auto used = co_await use_keyspace(options_.keyspace, by);
-    co_return used;
+    co_return co_await use_keyspace(options_.keyspace, by);
 }
 
 Task<Status> Connection::start_up(Deadline by) {
@@ -190,8 +188,7 @@ Task<Status> Connection::log_in(Deadline by) {
 Task<Result<Bytes>> Connection::authenticate(Bytes token, Deadline by) {
     Bytes request;
     cql::encode_auth_response(request, {.version = options_.version}, cql::CellView(token));
-    auto answered = co_await call(std::move(request), by);
-    co_return answered;
+    co_return co_await call(std::move(request), by);
 }
 
 Task<Status> Connection::use_keyspace(std::string keyspace, Deadline by) {

@@ -157,8 +157,7 @@ class PoolSession final : public Session {
 
     Task<Result<Bytes>> send(Bytes frame, std::string keyspace, Deadline by) override {
         std::optional<Endpoint> any;
-        auto reply = co_await send_to(&any, nullptr, std::move(frame), std::move(keyspace), by);
-        co_return reply;
+        co_return co_await send_to(&any, nullptr, std::move(frame), std::move(keyspace), by);
     }
 
     Task<Result<Bytes>> send_to(std::optional<Endpoint>* node, const PartitionName* partition, Bytes frame,
@@ -174,8 +173,7 @@ class PoolSession final : public Session {
         const auto version = cluster_.newest_version();
         AWAIT_VALUE(const auto known, statement(version, text, keyspace, bounded(by)));
         if (!node) co_return known->first.id;
-        auto id = co_await prepare_on(known, version, std::move(text), std::move(keyspace), node, bounded(by));
-        co_return id;
+        co_return co_await prepare_on(known, version, std::move(text), std::move(keyspace), node, bounded(by));
     }
 
     cql::SchemaPtr schema() const override { return cluster_.schema(); }
@@ -448,7 +446,8 @@ void SessionStatement::set(const Endpoint& node, Ids ids) {
     if (ids.id != first.id || ids.result_metadata_id != first.result_metadata_id) others.emplace_back(node, ids);
 }
 
-std::unique_ptr<Session> make_pool_session(Cluster& cluster, Pool& pool, SessionStatements& statements, LoginPtr login) {
+std::unique_ptr<Session> make_pool_session(Cluster& cluster, Pool& pool, SessionStatements& statements,
+                                           LoginPtr login) {
     return std::make_unique<PoolSession>(cluster, pool, statements, std::move(login));
 }
 

@@ -25,16 +25,14 @@ Task<Status> SchemaTracker::refresh() {
     refresh_waiters_.push_back(done);
     if (!refreshing_) gate_.spawn(refresh_loop(this));
     if (gate_.is_closed()) co_return fail(Errc::shutting_down, "stopping");
-    auto status = co_await done;
-    co_return status;
+    co_return co_await done;
 }
 
 Task<Status> SchemaTracker::refresh_after(SteadyTime event) {
     // Whoever changed the schema through us has mostly had it loaded since.
     if (load_began_ > event) co_await end_of_load();
     if (load_began_ > event) co_return ok();
-    auto refreshed = co_await refresh();
-    co_return refreshed;
+    co_return co_await refresh();
 }
 
 cql::SchemaPtr SchemaTracker::schema_if_seen(SteadyTime when) const {
@@ -47,8 +45,7 @@ Task<Result<cql::SchemaPtr>> SchemaTracker::as_of(SteadyTime when, Deadline by) 
     std::move_only_function<Task<Result<cql::SchemaPtr>>()> look_there = [this, when, by] {
         return look_in_turn(when, by);
     };
-    auto schema = co_await run_on<Result<cql::SchemaPtr>>(control_, std::move(look_there));
-    co_return schema;
+    co_return co_await run_on<Result<cql::SchemaPtr>>(control_, std::move(look_there));
 }
 
 Task<void> SchemaTracker::end_of_load() {

@@ -47,10 +47,9 @@ Task<std::vector<cql::Uuid>> TabletFinder::read_window(Session* session, cql::Uu
     QueryOptions options;
     options.consistency = cql::Consistency::one;
     options.by = {now + kTimeout};
-    auto reading = session->execute(
+    const auto rows = co_await session->execute(
         "SELECT last_token, replicas FROM system.tablets WHERE table_id = ? AND last_token >= ? LIMIT 128",
         std::move(values), std::move(options));
-    const auto rows = co_await std::move(reading);
     Window window{table, token, now, {}};
     for (std::size_t i = 0; rows && i < rows.value().size(); ++i) {
         const auto row = rows.value()[i];

@@ -24,8 +24,7 @@ Task<Result<std::vector<AuditEntry>>> AuditLog::of(std::string migration, std::s
 }
 
 Task<Result<std::vector<AuditEntry>>> AuditLog::all(std::size_t limit) {
-    auto read = co_await book_.on_store(&StateStore::audit, std::nullopt, limit);
-    co_return read;
+    co_return co_await book_.on_store(&StateStore::audit, std::nullopt, limit);
 }
 
 }  // namespace penumbra::control

@@ -108,8 +108,7 @@ Task<Status> ClusterLifecycle::replace(Side side, std::vector<std::string> hosts
     co_await coordinator_.on_schema();
     co_await with.forget_schema(side);
     const ClusterRecord record{.is_rebuilt = true, .adopted_hosts = hosts, .known_hosts = hosts};
-    auto stored = co_await store(side, record);
-    co_return stored;
+    co_return co_await store(side, record);
 }
 
 Result<std::vector<std::string>> ClusterLifecycle::lifetime_notes(Side retired) const {

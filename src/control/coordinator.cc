@@ -45,8 +45,7 @@ Task<Status> Coordinator::start() {
     jobs_.on_differences([this](routing::ScopeId scope) {
         if (const auto* migration = book_.find(scope)) state_watch_.see_proof(*migration);
     });
-    auto continuing = failover_.start(options_.default_phase, {});
-    AWAIT_OK(std::move(continuing));
+    AWAIT_OK(failover_.start(options_.default_phase, {}));
     AWAIT_VALUE(auto jobs, book_.on_store(&StateStore::running_jobs));
     for (auto& job : jobs) {
         cleanups_.confine(job);
@@ -255,8 +254,7 @@ Task<void> Coordinator::on_pending_schema() {
 Task<Result<std::string>> Coordinator::check_removal_of_rows(TableName subject) {
     const auto hold = queue_.gate.try_hold();
     if (!hold) co_return stopping();
-    auto why = co_await removes_others_rows(&surroundings_, &book_, &options_, std::move(subject));
-    co_return why;
+    co_return co_await removes_others_rows(&surroundings_, &book_, &options_, std::move(subject));
 }
 
 std::vector<Migration> Coordinator::list() const {
@@ -305,8 +303,7 @@ Task<Status> Coordinator::store_job_evidence(bool is_repair) {
     co_await state_watch_.store_observations(false);
     // A repaired row is proven only once a successor would doubt its table after a power loss of the shadow.
     if (!is_repair || !surroundings_.announce_tables) co_return ok();
-    auto announced = co_await surroundings_.announce_tables();
-    co_return announced;
+    co_return co_await surroundings_.announce_tables();
 }
 
 std::vector<const Notifier*> Coordinator::inputs_of_decisions() const {
@@ -438,8 +435,7 @@ Task<Result<std::vector<Finding>>> Coordinator::preflight() {
     for (const auto side : routing::kSides) {
         if (health_.state_of(side) == ClusterState::retired) retired = side;
     }
-    auto findings = co_await preflight_.run(retired);
-    co_return findings;
+    co_return co_await preflight_.run(retired);
 }
 
 void Coordinator::collect(metrics::MetricWriter& out) const {

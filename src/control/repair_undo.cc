@@ -12,8 +12,7 @@ namespace penumbra::control {
 
 Task<Result<std::vector<sync::UndoEntry>>> RepairUndo::list(std::string migration, std::int64_t after) {
     CO_TRY(const auto known, coordinator_.find(migration));
-    auto entries = co_await log_.list(known.id, after, kPageSize);
-    co_return entries;
+    co_return co_await log_.list(known.id, after, kPageSize);
 }
 
 Task<Result<RepairUndo::Outcome>> RepairUndo::apply(Action action, std::string migration, Selection selection,
@@ -132,15 +131,13 @@ Task<Result<bool>> RepairUndo::restore(const Migration* migration, const sync::U
     if (check.kind() == Kind::counter && check.delta() <= 0 && chosen == Chosen::with_all) co_return false;
     if (entry->includes_pending && chosen == Chosen::with_all) co_return false;
     if (check.kind() == Kind::list) {
-        auto reading = primary.select(check.select(), {}, {});
-        AWAIT_VALUE(const auto before, std::move(reading));
+        AWAIT_VALUE(const auto before, primary.select(check.select(), {}, {}));
         CO_TRY(const bool is_there, check.is_shown(before));
         if (is_there) co_return true;  // a second write would double its elements
         if (!entry->timestamp && !sync::UndoCheck::is_null(before)) co_return false;
     }
     AWAIT_OK(write(migration, entry, std::move(statement)));
-    auto reading = primary.select(check.select(), {}, {});
-    auto read = co_await std::move(reading);
+    auto read = co_await primary.select(check.select(), {}, {});
     if (!read && check.kind() == Kind::counter) co_return true;  // a second restore would count it twice
     CO_TRY(const auto after, std::move(read));
     co_return check.is_shown(after);
@@ -157,8 +154,7 @@ Task<Result<bool>> RepairUndo::was_emptied(sync::GuardedSession primary, const s
         options.consistency = cql::Consistency::one;
         return primary.select(std::move(text), std::move(values), options);
     };
-    auto asking = sync::last_truncation(select, primary.is_scylla(), entry->keyspace, entry->table);
-    AWAIT_VALUE(const auto millis, std::move(asking));
+    AWAIT_VALUE(const auto millis, sync::last_truncation(select, primary.is_scylla(), entry->keyspace, entry->table));
     co_return millis && *millis >= written_at / 1000;
 }
 

@@ -83,8 +83,7 @@ Task<Result<std::vector<SetAsideView>>> SetAside::list(std::optional<std::string
     auto read = [&journal = journal_, views = std::move(views), schema = std::move(schema)]() mutable {
         return read_views(journal, std::move(views), schema);
     };
-    auto done = co_await call_on(background_, std::move(read));
-    co_return done;
+    co_return co_await call_on(background_, std::move(read));
 }
 
 Task<Result<std::vector<sync::OwedResync>>> SetAside::keep_key_only_inserts(journal::EntryInfo entry) {
@@ -122,8 +121,7 @@ Task<Status> SetAside::act(Action action, journal::SetAsideEntry entry) {
     const auto id = entry.entry.id;
     if (action == Action::resync) {
         AWAIT_OK(keep_key_only_inserts(entry.entry));
-        auto done = co_await resync_instead(std::move(entry));
-        co_return done;
+        co_return co_await resync_instead(std::move(entry));
     }
     if (action == Action::drop) {
         AWAIT_VALUE(auto kept, keep_key_only_inserts(entry.entry));

@@ -30,8 +30,7 @@ Task<void> StateWatch::store_observations(bool is_last) {
     const auto version = observations.version();
     if (version == stored_observations_) co_return;
     auto seen = observations.begin_store();
-    auto stored_task = book_.on_store([seen](StateStore& store) { return store.set_observations(seen); });
-    const auto stored = co_await std::move(stored_task);
+    const auto stored = co_await book_.on_store([seen](StateStore& store) { return store.set_observations(seen); });
     if (stored) {
         observations.end_store(std::move(seen));
         stored_observations_ = version;
@@ -110,8 +109,7 @@ void StateWatch::see_proofs() {
 }
 
 Task<void> StateWatch::see_disk() {
-    auto looked_task = book_.on_store([](StateStore& store) { return store.disk().look(); });
-    const auto now = co_await std::move(looked_task);
+    const auto now = co_await book_.on_store([](StateStore& store) { return store.disk().look(); });
     const bool was_low = std::exchange(disk_, now).low;
     if (now.low == was_low) co_return;
     if (now.low) {

@@ -45,9 +45,7 @@ Task<Status> wait_on_shard(ProxyShard* proxy, std::function<Task<Status>(ProxySh
     // A stop waits for us, or the gate would go away under the wait.
     const auto alive = proxy->services().tasks().try_hold();
     if (!alive) co_return ok();
-    auto waiting = wait(proxy);
-    auto waited = co_await std::move(waiting);
-    co_return waited;
+    co_return co_await wait(proxy);
 }
 }  // namespace
 
@@ -232,10 +230,8 @@ Task<ShareUse> Proxy::renew_share(ShareRenewal renewal) {
 
 Task<Status> Proxy::recall(routing::ScopeId scope, Deadline by) {
     if (context_.followers == nullptr) co_return ok();
-    auto recalling = context_.followers->recall({scope}, std::nullopt);
-    co_await std::move(recalling);
-    auto settled = co_await context_.followers->settle(scope, nullptr, by);
-    co_return settled;
+    co_await context_.followers->recall({scope}, std::nullopt);
+    co_return co_await context_.followers->settle(scope, nullptr, by);
 }
 
 void Proxy::share(routing::ScopeId scope) {
@@ -251,8 +247,7 @@ Task<Status> Proxy::settle(routing::ScopeId scope, sync::PlacePtr place, Deadlin
     // The followers come first, because one of their writes may go on here.
     if (context_.followers != nullptr) AWAIT_OK(context_.followers->settle(scope, place, by));
     ShardWait wait = [scope, place, by](ProxyShard* proxy) { return proxy->drains().settle(scope, place, by); };
-    auto settled = co_await await_shards(wait);
-    co_return settled;
+    co_return co_await await_shards(wait);
 }
 
 Task<Status> Proxy::hand_over(routing::ScopeId scope, routing::Side next, SlowWrites slow, Deadline by) {
@@ -305,12 +300,10 @@ Task<Status> Proxy::pause(std::vector<routing::ScopeId> scopes, routing::Side lo
             std::erase_if(newly, [this](routing::ScopeId scope) { return !paused_.insert(scope).second; });
         }
         // A follower acknowledges only what both clusters have, so its writes in flight may go on.
-        auto recalling = context_.followers->recall(std::move(newly), std::nullopt);
-        co_await std::move(recalling);
+        co_await context_.followers->recall(std::move(newly), std::nullopt);
     }
     ShardWait wait = [scopes, lost, grace](ProxyShard* proxy) { return proxy->drains().pause(scopes, lost, grace); };
-    auto paused = co_await await_shards(wait);
-    co_return paused;
+    co_return co_await await_shards(wait);
 }
 
 Task<void> Proxy::resume(routing::ScopeId scope) {
@@ -438,8 +431,7 @@ Task<Status> Proxy::hold(routing::ScopeId scope, sync::PlacePtr place, Deadline 
     };
     Status held = ok();
     if (auto* followers = context_.followers) {
-        auto recalling = followers->recall({id_of_table(*place)}, scope);
-        co_await std::move(recalling);
+        co_await followers->recall({id_of_table(*place)}, scope);
         held = co_await followers->settle(scope, place, by);
     }
     if (held) held = co_await await_shards(hold_place);

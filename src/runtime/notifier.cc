@@ -30,8 +30,7 @@ std::uint64_t Notifier::version_of(std::span<const Notifier* const> all) {
 
 Task<void> Notifier::wait(std::uint64_t seen, Deadline by, StopSignal* stop) const {
     const Notifier* const self = this;
-    auto waiting = wait_for_any(std::span(&self, 1), seen, by, stop);
-    co_await std::move(waiting);
+    co_await wait_for_any(std::span(&self, 1), seen, by, stop);
 }
 
 Task<void> Notifier::wait_for_any(std::span<const Notifier* const> all, std::uint64_t seen, Deadline by,

@@ -12,9 +12,7 @@ Task<Result<std::string>> removal_refusal(RemovalCheck check, const cql::Stateme
     // A server drops no type that a table uses.
     const bool is_of_type = statement->schema && statement->schema->object == cql::SchemaStatement::Object::type;
     if (!check || is_of_type || !cql::ddl::removes_data(*statement)) co_return std::string();
-    auto checking = check(subject_of(*statement, keyspace, nullptr));
-    auto why = co_await std::move(checking);
-    co_return why;
+    co_return co_await check(subject_of(*statement, keyspace, nullptr));
 }
 
 }  // namespace penumbra::schema

@@ -215,10 +215,8 @@ Task<RoleOutcome> RoleReplay::send(const OwedSchemaChange* change, const Parts* 
     if (is_hash_missing) {
         const auto roles = co_await cluster::read_stored_roles(session.get(), deadline());
         if (!roles) co_return outcome_of(roles.error());
-        if (roles.value().contains(statement.role)) {
-            auto updated = co_await update_hash(session.get(), &statement, hash, deadline());
-            co_return updated;
-        }
+        if (roles.value().contains(statement.role))
+            co_return co_await update_hash(session.get(), &statement, hash, deadline());
     }
     auto text = with_hash(parts->stored.text, hash);
     auto outcome = co_await send_hashed(change, session.get(), std::move(text));

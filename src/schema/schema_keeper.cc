@@ -250,8 +250,8 @@ Task<SchemaKeeper::Paid> SchemaKeeper::pay(OwedSchemaChange change) {
     const bool drops_columns = alters && cql::ddl::removes_data(*statement);
     // The cluster would refuse the older writes afterwards, and a failover cannot resync them.
     if (cql::ddl::removes_names(*statement) && options_.await_writes) {
-        auto awaiting = options_.await_writes(to, subject_of(*statement, change.keyspace, nullptr), change.at);
-        const bool are_applied = co_await std::move(awaiting);
+        const bool are_applied =
+            co_await options_.await_writes(to, subject_of(*statement, change.keyspace, nullptr), change.at);
         if (!are_applied) co_return Paid::awaits_writes;
     }
     const auto now = Shard::here().clock().now();

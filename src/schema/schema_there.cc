@@ -124,8 +124,7 @@ Task<MadeThere> make_there(cluster::Session* there, cql::ddl::Options options, s
         if (cluster::is_result(reply)) continue;
         if (!options.tablets_enforced && is_error_about(reply, "tablets are enforced")) {
             options.tablets_enforced = true;
-            auto again = co_await make_there(there, std::move(options), text, keyspace, timeout, node);
-            co_return again;
+            co_return co_await make_there(there, std::move(options), text, keyspace, timeout, node);
         }
         if (step.refusal_may_be_fine && found_impossible(reply)) {
             record.changes.push_back({step.text + " was refused: " + cluster::error_text(reply),

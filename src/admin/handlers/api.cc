@@ -76,11 +76,7 @@ bool Api::is_ready() const {
 
 Task<Result<http::Response>> Api::route(Call call) {
     const auto* found = find_route(call.method, call.path);
-    if (found && found->handler) {
-        auto answering = found->handler(*this, std::move(call));
-        auto answer = co_await std::move(answering);
-        co_return answer;
-    }
+    if (found && found->handler) co_return co_await found->handler(*this, std::move(call));
     const auto methods = methods_of(call.path);
     if (found || methods.empty()) co_return no_such_path(call);
     auto response = http::error_response(

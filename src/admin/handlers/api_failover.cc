@@ -130,8 +130,7 @@ Task<Result<std::vector<sync::AtRiskWrite>>> read_at_risk(control::Coordinator* 
     auto read = [log = coordinator->surroundings().evidence.at_risk, selection] {
         return log->list(selection.scope, selection.after, kAtRiskPage);
     };
-    auto listed = co_await call_on(coordinator->surroundings().background, std::move(read));
-    co_return listed;
+    co_return co_await call_on(coordinator->surroundings().background, std::move(read));
 }
 
 Task<Result<http::Response>> preview_at_risk_drop(control::Coordinator* coordinator, AtRiskSelection selection) {
@@ -181,10 +180,7 @@ Task<Result<http::Response>> Api::list_at_risk(Call call) {
 
 Task<Result<http::Response>> Api::drop_at_risk(Call call) {
     CO_TRY(const auto selection, parse_at_risk(coordinator_, call));
-    if (selection.dry_run) {
-        auto preview = co_await preview_at_risk_drop(&coordinator_, selection);
-        co_return preview;
-    }
+    if (selection.dry_run) co_return co_await preview_at_risk_drop(&coordinator_, selection);
     auto entry = control::done_entry("at-risk drop", call.by, selection.migration);
     AWAIT_OK(coordinator_.note_in_audit(std::move(entry)));
     json::object out;
@@ -194,8 +190,7 @@ Task<Result<http::Response>> Api::drop_at_risk(Call call) {
 
 Task<Result<http::Response>> Api::order_cluster(Call call, ClusterAction action) {
     CO_TRY(const auto order, parse_cluster_order(call, action == &control::ClusterLifecycle::adopt));
-    auto running = (coordinator_.lifecycle().*action)(order);
-    AWAIT_VALUE(const auto report, std::move(running));
+    AWAIT_VALUE(const auto report, (coordinator_.lifecycle().*action)(order));
     json::object out;
     out["cluster"] = call.name();
     out["dry_run"] = order.dry_run;

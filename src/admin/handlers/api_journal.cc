@@ -179,8 +179,7 @@ Task<Result<http::Response>> Api::order_set_aside(Call call, SetAsideAction acti
     if (action == &control::SetAside::drop) {
         CO_TRY(check_drop(parsed));
     }
-    auto acting = (options_.set_aside->*action)(parsed.order);
-    AWAIT_VALUE(const auto report, std::move(acting));
+    AWAIT_VALUE(const auto report, (options_.set_aside->*action)(parsed.order));
     if (!parsed.order.dry_run) co_return http::json_response(to_json(report));
     const auto* participle = action == &control::SetAside::retry    ? "retried"
                              : action == &control::SetAside::resync ? "resynced"

@@ -104,8 +104,7 @@ class CqlTenant final : public cli::RehearsedTenant {
 
     Task<Status> open(cluster::ClusterOptions options) {
         cluster_ = std::make_unique<cluster::Cluster>(std::move(options), shard_, std::vector<Shard*>{&shard_});
-        auto starting = cluster_->start(Deadline::in(shard_.clock(), kConnectTimeout));
-        auto started = co_await std::move(starting);
+        auto started = co_await cluster_->start(Deadline::in(shard_.clock(), kConnectTimeout));
         if (started) session_ = cluster_->session();
         co_return started;
     }
@@ -120,8 +119,7 @@ class CqlTenant final : public cli::RehearsedTenant {
         if (!session_) co_return fail(Errc::unavailable, "not connected");
         cluster::QueryOptions options;
         options.by = Deadline::in(shard_.clock(), kSchemaTimeout);
-        auto asking = session_->execute(std::move(text), {}, options);
-        const auto answer = co_await std::move(asking);
+        const auto answer = co_await session_->execute(std::move(text), {}, options);
         if (answer) co_return ok();
         auto error = answer.error();
         if (cql::has_code(error, cql::ErrorCode::already_exists)) error.code = Errc::already_exists;
@@ -164,8 +162,7 @@ class CqlTenant final : public cli::RehearsedTenant {
         cluster::QueryOptions options;
         const auto begun = shard_.clock().now();
         options.by = Deadline{begun + kAnswerTimeout};
-        auto asking = session_->execute(std::move(text), std::move(values), options);
-        auto answer = co_await std::move(asking);
+        auto answer = co_await session_->execute(std::move(text), std::move(values), options);
         requests_.push_back({begun, shard_.clock().now(), answer.has_value()});
         co_return answer;
     }
@@ -184,18 +181,15 @@ class CqlTenant final : public cli::RehearsedTenant {
             const auto number = writer->acknowledged.size();
             const auto encoded = cql::encode_bigint(static_cast<std::int64_t>(number));
             std::vector<cql::Cell> row{self->tenant_, id, encoded, cql::encode_text(value_of(writer->id, number))};
-            auto inserting = self->ask(self->insert_, std::move(row));
-            const auto inserted = co_await std::move(inserting);
+            const auto inserted = co_await self->ask(self->insert_, std::move(row));
             writer->acknowledged.push_back(inserted.has_value());
 
             std::vector<cql::Cell> change{encoded, self->tenant_, id};
-            auto updating = self->ask(self->update_, std::move(change));
-            const auto updated = co_await std::move(updating);
+            const auto updated = co_await self->ask(self->update_, std::move(change));
             if (updated) writer->newest = static_cast<std::int64_t>(number);
 
             std::vector<cql::Cell> key{self->tenant_, id};
-            auto reading = self->ask(self->latest_, std::move(key));
-            const auto read = co_await std::move(reading);
+            const auto read = co_await self->ask(self->latest_, std::move(key));
             // A later one may be there whose answer was lost; an older one must not.
             if (read && writer->newest >= 0) {
                 const auto seen =
@@ -229,8 +223,7 @@ class CqlTenant final : public cli::RehearsedTenant {
             do {
                 options.by = Deadline::in(shard_.clock(), kAnswerTimeout);
                 std::vector<cql::Cell> key{tenant_, cql::encode_int(writer.id)};
-                auto reading = session_->execute(all_, std::move(key), options);
-                AWAIT_VALUE(const auto rows, std::move(reading));
+                AWAIT_VALUE(const auto rows, session_->execute(all_, std::move(key), options));
                 for (const auto& row : rows) {
                     CO_TRY(const auto at, row.bigint("number"));
                     if (at < 0 || static_cast<std::size_t>(at) >= expected.size()) continue;

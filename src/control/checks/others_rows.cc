@@ -211,8 +211,7 @@ Task<Result<bool>> is_of_others(Sessions sessions, const Book* book, routing::Te
         return types;
     };
     if (key_types(*table) != key_types(*source->table(name.first, name.second))) co_return true;
-    auto has_rows = co_await has_others_rows(sessions, book, columns, table);
-    co_return has_rows;
+    co_return co_await has_others_rows(sessions, book, columns, table);
 }
 
 /// As find_others_rows(), in a keyspace that no migration reaches. Its tables may have no records.

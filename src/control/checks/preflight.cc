@@ -121,8 +121,7 @@ Task<Reading> read_each(ClusterView* cluster, const std::vector<const cql::Table
         RowQuestion question;
         question.keyspace = table->keyspace;
         question.table = table->name;
-        auto asking = cluster->find_row(std::move(question), by);
-        const auto found = co_await std::move(asking);
+        const auto found = co_await cluster->find_row(std::move(question), by);
         if (found) {
             ++reading.read;
         } else if (found.error().code == Errc::timeout) {
@@ -151,10 +150,8 @@ std::string all_tables(std::size_t count) {
 /// Whether our login may do there what a move needs. Nothing is written to find out: the cluster lists its rights.
 /// `moving` is the caller's until the answer.
 Task<Finding> about_rights(std::string about, ClusterView* cluster, const Moving* moving, Deadline by) {
-    auto reading = read_each(cluster, &moving->now, by);
-    const auto rows = co_await std::move(reading);
-    auto asking = cluster->rights(by);
-    const auto own = co_await std::move(asking);
+    const auto rows = co_await read_each(cluster, &moving->now, by);
+    const auto own = co_await cluster->rights(by);
     const auto there = cluster->schema();
     std::vector<std::string> missing, later;
     if (own && there) {
@@ -259,8 +256,7 @@ Task<std::vector<Finding>> Preflight::advise_on_clusters() {
 Task<std::vector<Finding>> Preflight::run(std::optional<routing::Side> retired) {
     // As if a migration of everything began now.
     const Move begin{routing::Phase::source_only, routing::Phase::shadow_async};
-    auto gathering = facts_.gather(Migration(), begin);
-    const auto facts = co_await std::move(gathering);
+    const auto facts = co_await facts_.gather(Migration(), begin);
     std::vector<Finding> findings;
     findings.push_back(about_cluster("source", surroundings_.source.status(), facts.source.problem));
     findings.push_back(about_cluster("target", surroundings_.target.status(), facts.target.problem));
@@ -286,12 +282,10 @@ Task<std::vector<Finding>> Preflight::run(std::optional<routing::Side> retired) 
         if (!facts.cluster(side).problem.empty()) continue;
         auto* cluster = &surroundings_.cluster(side);
         const auto there = cluster->schema();
-        auto asking = cluster->versions(by);
-        const auto versions = co_await std::move(asking);
+        const auto versions = co_await cluster->versions(by);
         findings.push_back(
             about_versions(fmt::format("{}_version", routing::to_string(side)), there && there->is_scylla(), versions));
-        auto looking = about_rights(fmt::format("{}_rights", routing::to_string(side)), cluster, &moving, by);
-        auto rights = co_await std::move(looking);
+        auto rights = co_await about_rights(fmt::format("{}_rights", routing::to_string(side)), cluster, &moving, by);
         findings.push_back(std::move(rights));
         const auto own = co_await cluster->rights(by);
         if (auto advice = own && there ? role_grant_advice(own.value(), *there) : std::string(); !advice.empty())
@@ -339,8 +333,8 @@ Task<std::vector<Finding>> Preflight::run(std::optional<routing::Side> retired) 
         const auto rights = surroundings_.readiness->rights().compare(next_primary, {});
         if (rights && !rights->advice.empty()) findings.push_back({"access", Verdict::advice, rights->advice});
         const auto soon = Deadline::in(Shard::here().clock(), options_.probe_timeout);
-        auto comparing = surroundings_.readiness->compare_limits(next_primary, used_names(moving.now), soon);
-        const auto limits = co_await std::move(comparing);
+        const auto limits =
+            co_await surroundings_.readiness->compare_limits(next_primary, used_names(moving.now), soon);
         if (!limits) {
             findings.push_back({"limits", Verdict::advice, "the settings cannot be read: " + limits.error().what});
         } else if (!limits.value().empty()) {

@@ -28,8 +28,7 @@ Task<Status> RestoreCheck::begin(bool is_state_empty, AuditLog* audit) {
         record.unconfirmed.clear();
         record.first_look = Look::over;
     }
-    auto stored = co_await book_.flush();
-    co_return stored;
+    co_return co_await book_.flush();
 }
 
 Task<void> RestoreCheck::advance_first_look(Nanos duration) {

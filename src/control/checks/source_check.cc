@@ -83,8 +83,7 @@ Task<Status> SourceCheck::check_default_phase(std::optional<Phase> before, Migra
     entry.forced = true;
     entry.reason = options_.force_reason;
     entry.error = what;
-    auto noted = co_await audit_.append(std::move(entry));
-    co_return noted;
+    co_return co_await audit_.append(std::move(entry));
 }
 
 Task<std::vector<Remaining>> SourceCheck::left_on_source(Migrations migrations) {
@@ -101,9 +100,8 @@ Task<std::vector<Remaining>> SourceCheck::left_on_source(Migrations migrations) 
     const auto schema = surroundings_.any_schema();
     if (!schema) co_return std::vector<Remaining>{{"", "", "the schema is not known yet for either cluster"}};
     auto survey = survey_source(*schema, target.get(), migrations, options_.tenant_column);
-    auto looking = look(&surroundings_.source, std::move(survey), std::move(unreachable),
-                        Deadline::in(clock, options_.look_timeout));
-    auto left = co_await std::move(looking);
+    auto left = co_await look(&surroundings_.source, std::move(survey), std::move(unreachable),
+                              Deadline::in(clock, options_.look_timeout));
     std::uint64_t owed = surroundings_.owed.of(Side::target, routing::kDefaultScope).entries;
     for (const auto& [id, migration] : migrations) owed += surroundings_.owed.of(Side::target, id).entries;
     if (owed > 0) {
@@ -125,8 +123,7 @@ Task<FinishReport> SourceCheck::finish(routing::RouterPtr router) {
     report.served_without_source = (complete && options_.default_phase == Phase::target_only) ||
                                    (report.can_retire && book_.cluster(Side::source).is_retired);
     if (report.served_without_source) co_return report;
-    auto looking = left_on_source(book_.all());
-    report.left = co_await std::move(looking);
+    report.left = co_await left_on_source(book_.all());
     const auto by = Deadline::in(Shard::here().clock(), options_.look_timeout);
     co_await name_tenants(&surroundings_.source, std::move(router), &report.left, by);
     for (const auto& [key, part] : adjuster_.recorded()) {

@@ -184,10 +184,7 @@ Task<Status> FencedChange::carry_out(ScopeId scope, Move move, bool force, Switc
         if (!schema_turn)
             co_return fail(Errc::timeout, "a schema change did not finish in time; nothing changed, so try again");
         // The copy covers a table that has just been created. A later look would resync it as well.
-        if (surroundings_.note_new_tables) {
-            auto noting = surroundings_.note_new_tables();
-            co_await std::move(noting);
-        }
+        if (surroundings_.note_new_tables) co_await surroundings_.note_new_tables();
     }
     auto held = co_await hold_and_drain(scope, move, force, drain);
     if (held && move.changes_primary() && !force) {
@@ -230,9 +227,7 @@ Task<bool> FencedChange::is_target_untouched(ScopeId scope) {
     const auto& migration = *book_.find(scope);
     if (migration.last_switch || book_.service.was_restored) co_return false;
     const auto by = Deadline::in(Shard::here().clock(), options_.probe_timeout);
-    const bool is_empty =
-        co_await is_seen_empty(&surroundings_.target, migration.scope, options_.tenant_column, by, kMaxKeys);
-    co_return is_empty;
+    co_return co_await is_seen_empty(&surroundings_.target, migration.scope, options_.tenant_column, by, kMaxKeys);
 }
 
 /// On failure nothing is held.

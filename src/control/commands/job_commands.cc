@@ -38,8 +38,7 @@ Task<Result<JobView>> JobCommands::change_pace(JobId id, PaceChange change, std:
     if (!hold) co_return stopping();
     AWAIT_VALUE(auto view, jobs_.change_pace(id, change));
     const std::string_view command = change.paused ? (*change.paused ? "pause" : "resume") : "pace";
-    auto recording = record(view, command, ", " + to_text(view.pace), std::move(by));
-    co_await std::move(recording);
+    co_await record(view, command, ", " + to_text(view.pace), std::move(by));
     co_return view;
 }
 
@@ -77,11 +76,9 @@ Task<Result<JobView>> JobCommands::stop(JobId id, std::string by) {
     if (view.record.state == JobState::running) {
         const auto deadline = Deadline::in(Shard::here().clock(), options_.job_stop_timeout);
         AWAIT_OK(jobs_.stop(view.record.scope, deadline));
-        auto recording = record(view, "stop", "", std::move(by));
-        co_await std::move(recording);
+        co_await record(view, "stop", "", std::move(by));
     }
-    auto after = co_await jobs_.view(id);
-    co_return after;
+    co_return co_await jobs_.view(id);
 }
 
 }  // namespace penumbra::control

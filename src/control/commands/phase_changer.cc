@@ -49,10 +49,8 @@ Task<ChangeReport> PhaseChanger::change(ChangeOrder order) {
     const auto hold = queue_.gate.try_hold();
     // A cancel confirms nothing, because the rows may have moved under another scope since the backup.
     const bool confirms = order.force && order.command != Command::cancel;
-    if (const auto found = book_.lookup(order.migration); found && found.value().sync.is_unconfirmed && confirms) {
-        auto confirmed = co_await confirm(found.value(), std::move(order));
-        co_return confirmed;
-    }
+    if (const auto found = book_.lookup(order.migration); found && found.value().sync.is_unconfirmed && confirms)
+        co_return co_await confirm(found.value(), std::move(order));
     auto lacks = Lacks::nothing;
     auto report = co_await try_change(order, &lacks);
     const auto found = book_.lookup(report.migration);
@@ -205,8 +203,7 @@ Task<ChangeReport> PhaseChanger::try_change(ChangeOrder order, Lacks* lacks) {
             const auto by = Deadline::in(Shard::here().clock(), options_.look_timeout);
             const auto schema = surroundings_.source.schema();
             auto survey = schema ? survey_tenants(*schema, migration, book_.all(), options_.tenant_column) : Survey{};
-            auto looking = look(&surroundings_.source, std::move(survey), facts.source.problem, by);
-            report.left_on_source = co_await std::move(looking);
+            report.left_on_source = co_await look(&surroundings_.source, std::move(survey), facts.source.problem, by);
         }
         if (order.dry_run) co_return report;
         if (!all_passed(report.gates) && !order.force) {

@@ -365,8 +365,8 @@ Task<Result<std::vector<routing::ScopeId>>> ScopeService::check_next_owners(Migr
         complete.allow.push_back(std::move(pattern));
     }
     const auto by = Deadline::in(Shard::here().clock(), options_.look_timeout);
-    auto looking = is_seen_empty(&surroundings_.source, std::move(complete), options_.tenant_column, by);
-    const bool has_left = co_await std::move(looking);
+    const bool has_left =
+        co_await is_seen_empty(&surroundings_.source, std::move(complete), options_.tenant_column, by);
     if (has_left) co_return ids;
     co_return fail(Errc::conflict,
                    fmt::format("the source may have rows of complete tenants in {}, and only '{}' can move them. Try "

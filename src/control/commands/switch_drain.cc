@@ -84,8 +84,7 @@ Task<void> SwitchDrain::await_pending() {
 Task<bool> SwitchDrain::await_batches(Deadline by) {
     if (force_) co_return true;
     const auto are_complete = [&] { return !follow_ups_.batch_delay(*move_.creditor(), scope_); };
-    const bool in_time = co_await surroundings_.owed.changed().wait_until(by, are_complete, &stop_);
-    co_return in_time;
+    co_return co_await surroundings_.owed.changed().wait_until(by, are_complete, &stop_);
 }
 
 /// The replay of a batch with list elements begins only after `late-writes`. If another one has timed out by then,

@@ -53,8 +53,7 @@ Task<Status> Failover::load() {
     if (with_.others)
         std::erase_if(record.scopes,
                       [&](ScopeId id) { return with_.others->phase_of(id) != phase_after_failover(record.to); });
-    auto stored = co_await store(apply(record), failover_audit("continued after a restart", {}));
-    co_return stored;
+    co_return co_await store(apply(record), failover_audit("continued after a restart", {}));
 }
 
 Task<Status> Failover::start(routing::Phase default_phase, std::set<ScopeId> arrived) {
@@ -153,8 +152,7 @@ Task<Status> Failover::sample(const FailoverOrder* order) {
         return !primary.is_up() || routing::primary_of(book_.find(id)->phase) == order->to;
     });
     const auto size = order->dry_run ? sync::SampleSize::thin : sync::SampleSize::regular;
-    auto sampled = co_await losses_.check(std::move(scopes), size, patience);
-    co_return sampled;
+    co_return co_await losses_.check(std::move(scopes), size, patience);
 }
 
 Task<Result<FailoverReport>> Failover::run(FailoverOrder order) {
@@ -396,8 +394,7 @@ Task<Result<bool>> Failover::decide(FailoverRecord* record, MayMove may_move) {
         } else {
             done = fail(epoch.error());
             // A commit that failed may still be found by a restart.
-            auto clearing = book_.on_store([](StateStore& store) { return store.set_failover({}); });
-            const auto cleared = co_await std::move(clearing);
+            const auto cleared = co_await book_.on_store([](StateStore& store) { return store.set_failover({}); });
             if (!cleared)
                 log_.error("the state store does not accept writes; fix it before a restart",
                            {kv("error", cleared.error())});

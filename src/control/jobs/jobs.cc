@@ -309,8 +309,7 @@ Task<Result<JobView>> Jobs::start(Migration migration, JobKind kind, bool repair
         if (is_full_verify)
             began = event::VerifyBegan{record.started_at, false, extent.skips_proven_rows, discards_newer};
     }
-    auto begun = co_await begin(std::move(job), std::move(began));
-    co_return begun;
+    co_return co_await begin(std::move(job), std::move(began));
 }
 
 Task<Result<JobView>> Jobs::begin(RunningPtr job, std::optional<Event> event) {
@@ -341,8 +340,7 @@ Task<Result<JobView>> Jobs::start_cleanup(Migration migration, WallMicros timest
     record.kept_tables = std::move(kept_tables);
     job->resumes = true;
     job->pace->set(pace.after({}));
-    auto begun = co_await begin(std::move(job), std::nullopt);
-    co_return begun;
+    co_return co_await begin(std::move(job), std::nullopt);
 }
 
 Task<Status> Jobs::resume(JobRecord record) {

@@ -132,8 +132,7 @@ class LiveProbe final : public ClusterProbe {
         options.consistency = cql::Consistency::one;
         options.by = by;
         const std::string table = session_->is_scylla() ? "system.config" : "system_views.settings";
-        auto reading = session_->execute("SELECT name, value FROM " + table, {}, options);
-        auto read = co_await std::move(reading);
+        auto read = co_await session_->execute("SELECT name, value FROM " + table, {}, options);
         ServerSettings found;
         if (!read &&
             (has_code(read.error(), cql::ErrorCode::invalid) || has_code(read.error(), cql::ErrorCode::unauthorized)))

@@ -36,8 +36,7 @@ Task<std::vector<GateResult>> Readiness::judge(routing::Side next_primary, std::
     const auto& clock = Shard::here().clock();
     if (samples_) co_await samples_->await_compared(Deadline::in(clock, std::min<Nanos>(timeout / 4, Seconds(2))));
     forget_answers();
-    auto results = co_await judge_again(next_primary, std::move(tables), timeout, UserGate::Change::planned);
-    co_return results;
+    co_return co_await judge_again(next_primary, std::move(tables), timeout, UserGate::Change::planned);
 }
 
 Task<std::vector<GateResult>> Readiness::judge_again(routing::Side next_primary, std::set<proxy::UsedTable> tables,

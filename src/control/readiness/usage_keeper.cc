@@ -64,8 +64,8 @@ Task<void> UsageKeeper::save(Save how) {
     // etcd keeps every revision until it is compacted. The budget is 250 bytes a second, with a burst of 4 MiB.
     constexpr Nanos kTimePerByte = Millis(4), kBurst = kTimePerByte * (4 << 20);
     const auto* clock = &Shard::here().clock();
-    auto writing = book_.on_store([this, how, clock](StateStore& store) { return write(store, how, *clock); });
-    const auto written = co_await std::move(writing);
+    const auto written =
+        co_await book_.on_store([this, how, clock](StateStore& store) { return write(store, how, *clock); });
     const auto now = clock->now();
     is_failing_ = !written;
     if (!written) {

@@ -77,8 +77,7 @@ Task<Status> TenantCensus::measure_some() {
         auto next = samples_.extract(samples_.begin());
         tasks.push_back(measure(std::move(next.key()), std::move(next.mapped())));
     }
-    auto measured = co_await sync::all_succeed(std::move(tasks));
-    co_return measured;
+    co_return co_await sync::all_succeed(std::move(tasks));
 }
 
 Task<Status> TenantCensus::measure(Bytes tenant, Sample sample) {

@@ -288,7 +288,7 @@ struct FakeWork {
     Flag waits;  ///< after half of the portions, until told to stop or to go on
     std::atomic<bool> fails{false};
     std::atomic<std::uint64_t> differences{0};
-    sync::Extent unequal;  ///< the rows of the differences. Set it while no job runs
+    sync::Extent unequal;                       ///< the rows of the differences. Set it while no job runs
     std::atomic<bool> differences_stay{false};  ///< whatever a repair says
     std::atomic<bool> differences_are_newer{false};
     std::atomic<bool> reports_differences_early{false};  ///< before it waits
@@ -478,7 +478,7 @@ struct World {
     Flag promotion_waits;
 
     // Shorter words for what tests say most.
-    /// `tenants`: with commas between them (GCC 12 does not take braced lists beside co_await).
+    /// `tenants`: with commas between them.
     Task<Result<Migration>> create(std::string name, std::string tenants) {
         NewMigration order;
         order.name = std::move(name);
@@ -535,7 +535,7 @@ struct World {
 
     StatePlace place;
     CoordinatorOptions options;
-    Others* others = nullptr;  ///< set before start()
+    Others* others = nullptr;        ///< set before start()
     Readiness* readiness = nullptr;  ///< the same
     FakeDataPlane data_plane;
     FakeOwed owed;

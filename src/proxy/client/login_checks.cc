@@ -56,8 +56,7 @@ Task<Result<std::unique_ptr<cluster::LoginAttempt>>> begin_login(ShardServices* 
     }
     // A node that has just stalled is not known as such yet.
     const auto patience = Deadline::in(clock, login_patience(shard->context().cluster(side)));
-    auto begun = co_await shard->pool(side).begin_login(version, by, patience);
-    co_return begun;
+    co_return co_await shard->pool(side).begin_login(version, by, patience);
 }
 
 Task<bool> is_outdated(ShardServices* shard, cluster::LoginPtr login, cql::ProtocolVersion version) {

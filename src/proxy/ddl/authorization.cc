@@ -32,8 +32,7 @@ Task<Result<cluster::OwnRights>> rights_on(ShardServices* shard, routing::Side s
     if (!cluster.is_connected()) co_return fail(Errc::unavailable, "it is not reachable");
     const auto session = cluster.session(login);
     const auto by = Deadline::in(Shard::here().clock(), shard->options().request_timeout);
-    auto rights = co_await cluster::read_own_rights(session.get(), login->user, by);
-    co_return rights;
+    co_return co_await cluster::read_own_rights(session.get(), login->user, by);
 }
 
 }  // namespace

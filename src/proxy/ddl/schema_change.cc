@@ -219,8 +219,7 @@ Task<std::optional<Bytes>> Work::refusal_there(const Work* work) {
     if (!must_allow && side == routing::primary_of(router.default_phase()))
         must_allow = co_await checks_no_permissions(work->shard, work->client, work->primary);
     if (!must_allow) co_return std::nullopt;
-    auto refusal = co_await refusal_by(work->shard, work->client, side, &*work->statement, work->subject);
-    co_return refusal;
+    co_return co_await refusal_by(work->shard, work->client, side, &*work->statement, work->subject);
 }
 
 Task<std::optional<Bytes>> Work::spare_others_rows(Work* work) {
@@ -295,8 +294,7 @@ Task<schema::MadeThere> Work::repeat_for_client(const Work* work, sync::Acceptan
         auto made = co_await work->repeat(accepted, text, timeout, session.get());
         if (made.is_made() || made.not_taken) co_return made;
     }
-    auto made = co_await work->repeat(accepted, std::move(text), timeout);
-    co_return made;
+    co_return co_await work->repeat(accepted, std::move(text), timeout);
 }
 
 Task<schema::MadeThere> Work::make(const Work* work, sync::Acceptance accepted, schema::OwedSchemaChange change) {
@@ -379,10 +377,7 @@ Task<std::optional<Bytes>> Work::follow(const Work* work, sync::Acceptance accep
         co_await work->context().owed_schema->settle(change.id);
     }
     if (made.is_made() || !(was_authority || work->is_authority_there())) co_return std::nullopt;
-    if (made.not_taken) {
-        auto error = co_await await_fleet(work);
-        co_return error;
-    }
+    if (made.not_taken) co_return co_await await_fleet(work);
     co_return error_frame(
         work->client->version(), cql::ErrorCode::invalid,
         fmt::format("the {} applied this change, but the {} refused it and is the primary of some affected rows: {}. "
@@ -413,8 +408,7 @@ Task<void> Work::leave_pending(const Work* work, schema::OwedSchemaChange change
 /// Returns the client's error if another proxy may still serve the subject from the cluster that lacks the change.
 Task<std::optional<Bytes>> Work::await_fleet(const Work* work) {
     if (!work->context().await_closures) co_return std::nullopt;
-    auto closing = work->context().await_closures();
-    const auto closed = co_await std::move(closing);
+    const auto closed = co_await work->context().await_closures();
     if (closed) co_return std::nullopt;
     co_return error_frame(
         work->client->version(), cql::ErrorCode::invalid,
@@ -425,8 +419,7 @@ Task<std::optional<Bytes>> Work::await_fleet(const Work* work) {
 
 Task<Result<cql::SchemaPtr>> Work::see_schema(const Work* work, routing::Side side, Deadline by) {
     co_await schema::await_agreement(&work->shard->session(side), work->cluster(side).topology());
-    auto seen = co_await work->cluster(side).schema_as_of(Shard::here().clock().now(), by);
-    co_return seen;
+    co_return co_await work->cluster(side).schema_as_of(Shard::here().clock().now(), by);
 }
 
 /// Routing knows the new schema before the client does: its next write may be for the new table. And an application's
@@ -494,10 +487,7 @@ Task<void> change_schema(ShardServices* shard, ClientPtr client, std::int16_t st
     const auto object = schema::object_of(*work.statement, work.keyspace);
     const auto table_id = sync::AnnouncedTables::id_of_open(sync::table_key(object.keyspace, object.name));
     auto* const followers = shard->context().followers;
-    if (followers != nullptr) {
-        auto recalling = followers->recall({table_id}, std::nullopt);
-        co_await std::move(recalling);
-    }
+    if (followers != nullptr) co_await followers->recall({table_id}, std::nullopt);
     const bool in_passing = reply.has_value();
     // The outcome of a pending change is read from the primary's schema, which must not stand in for an acceptance.
     const bool is_stored = work.wanted_there && (!client->identity().has_login() || !work.looks_applied());

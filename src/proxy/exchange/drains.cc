@@ -17,8 +17,8 @@ using routing::ScopeId;
 using RequestFilter = std::function<bool(const Exchange&)>;
 
 Task<Status> drain_gate(ScopeGate* gate, RequestFilter is_awaited, Deadline by) {
-    auto draining = gate->drain([&](const ScopeGate::Waiter& one) { return is_awaited(Exchange::of(one)); }, by);
-    const auto left = co_await std::move(draining);
+    const auto left =
+        co_await gate->drain([&](const ScopeGate::Waiter& one) { return is_awaited(Exchange::of(one)); }, by);
     if (left == 0) co_return ok();
     co_return fail(Errc::timeout, fmt::format("{} requests of the migration did not finish in time", left));
 }
@@ -116,8 +116,7 @@ Task<Status> Drains::settle_all(std::vector<ScopeId> scopes, Deadline by) {
     const RequestFilter any = [](const Exchange& exchange) { return !exchange.request().flags.is_shared; };
     drains.reserve(scopes.size());
     for (const auto scope : scopes) drains.push_back(drain_gate(&shard_.gate(scope), any, by));
-    auto drained = co_await sync::all_succeed(std::move(drains));
-    co_return drained;
+    co_return co_await sync::all_succeed(std::move(drains));
 }
 
 Task<Status> Drains::hold(ScopeId scope, Deadline by) {
@@ -130,8 +129,7 @@ Task<Status> Drains::hold(ScopeId scope, Deadline by) {
     }
     // A TRUNCATE is never passed.
     const RequestFilter none = [](const Exchange& /*exchange*/) { return false; };
-    auto drained = co_await drain_gate(&gate, none, by);
-    co_return drained;
+    co_return co_await drain_gate(&gate, none, by);
 }
 
 Task<Status> Drains::hold(ScopeId scope, const sync::PlacePtr& place, SlowWrites slow, Deadline by) {

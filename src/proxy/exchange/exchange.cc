@@ -263,8 +263,7 @@ Task<void> Exchange::run_split(Exchange* self) {
     const bool reads_schema = whole.pieces.front().plan->reads_borrowed_schema && !whole.has_cursor();
     auto* const run = whole.is_write() ? split_write : reads_schema ? schema_read : merged_read;
     self->split_ = &request;
-    auto running = run(&request);
-    const auto response = co_await std::move(running);
+    const auto response = co_await run(&request);
     if (request.starts_over && !self->response_.is_answered()) {
         self->flags_.is_split = false;
         self->gates_.leave();

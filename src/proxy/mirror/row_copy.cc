@@ -56,8 +56,7 @@ Task<Status> RowCopy::write(cluster::Session* shadow, Level level, Deadline by) 
     options.timestamp = load_be<std::int64_t>(timestamp_.bytes().data());
     options.by = by;
     std::vector<cluster::BoundStatement> statement{{plan_->write, values}};
-    auto written = co_await shadow->batch(std::move(statement), std::move(options));
-    co_return written;
+    co_return co_await shadow->batch(std::move(statement), std::move(options));
 }
 
 }  // namespace penumbra::proxy

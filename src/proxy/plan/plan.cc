@@ -354,7 +354,6 @@ void collect_routes(const Plan& plan, const cql::ValuesView& values, Phases& pha
 }
 
 std::optional<Tenants> named_tenants(const PlanPart& part, const cql::ValuesView& values) {
-    // Built in place: GCC 12 reports a false overflow when it inlines the move of this small_vector.
     std::optional<Tenants> tenants(std::in_place);
     if (const auto tenant = part.tenant ? part.tenant->in(values) : std::nullopt) {
         tenants->push_back(*tenant);

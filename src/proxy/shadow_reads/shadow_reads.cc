@@ -163,8 +163,7 @@ Task<ReadResult> ShadowReads::look_again(ReadPtr read, Bytes here, Bytes there) 
         there = std::move(shadow.frame.value());
         if (!stood_still) continue;
         auto judging = judge_rows(read, std::move(here), std::move(there));
-        const auto result = co_await std::move(judging);
-        co_return result;
+        co_return co_await std::move(judging);
     }
     co_return ReadResult::undecided;
 }

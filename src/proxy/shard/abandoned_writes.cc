@@ -65,9 +65,7 @@ Task<bool> AbandonedWrites::await_all(routing::Side side, cluster::Cluster* clus
 Task<bool> await_abandoned_writes(const ProxyContext* context, routing::Side side, Deadline by) {
     const bool has_none = co_await context->abandoned_writes->await_all(side, &context->cluster(side), by);
     if (!has_none || !context->await_abandoned_writes) co_return has_none;
-    auto asking = context->await_abandoned_writes(side);
-    const bool others_have_none = co_await std::move(asking);
-    co_return others_have_none;
+    co_return co_await context->await_abandoned_writes(side);
 }
 
 void AbandonedCopies::adopt(routing::Side side, cluster::Request& write) {

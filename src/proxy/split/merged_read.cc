@@ -169,14 +169,11 @@ Task<std::optional<SplitResponse>> read_in_step(SplitRequest* request, Side side
 }
 
 Task<SplitResponse> read_unmergeable(SplitRequest* request, Side side, std::string why_not_merged) {
-    if (side == Side::source && request->shard.context().allows_stale_reads) {
-        auto stale = co_await read_one_cluster(request, side);
-        co_return stale;
-    }
+    if (side == Side::source && request->shard.context().allows_stale_reads)
+        co_return co_await read_one_cluster(request, side);
     auto response = co_await read_in_step(request, side);
     if (response) co_return std::move(*response);
-    auto refusal = co_await request->refuse(read_refusal(*request, why_not_merged));
-    co_return refusal;
+    co_return co_await request->refuse(read_refusal(*request, why_not_merged));
 }
 
 /// The next page of a read that began on one cluster, which is not the primary of all its rows any more.
@@ -426,16 +423,14 @@ Task<SplitResponse> merged_read(SplitRequest* request) {
         const bool is_unmergeable = !query && (state.empty() || has_two_primaries(*request));
         Task<SplitResponse> reading =
             is_unmergeable ? read_unmergeable(request, side, query.error().what) : continue_read(request, side);
-        auto response = co_await std::move(reading);
-        co_return response;
+        co_return co_await std::move(reading);
     }
     auto cursor = state.empty() ? Result<MergeCursor>(MergeCursor()) : MergeCursor::decode(state);
     if (!query || !cursor || (!state.empty() && !query.value().is_key(cursor.value().last_key)))
         co_return SplitResponse{
             error_frame(request->frame.version(), cql::ErrorCode::protocol_error, kInvalidPagingState)};
     PageMerger merger(*request, std::move(query).value(), std::move(cursor).value());
-    auto response = co_await merger.run();
-    co_return response;
+    co_return co_await merger.run();
 }
 
 }  // namespace penumbra::proxy

@@ -84,9 +84,8 @@ Task<WriteVerdict> ask_for_permission(SplitRequest* request, const WriteParts* p
 Task<std::optional<Bytes>> refusal_to_read(SplitRequest* request, const cql::Table* table, routing::Side primary) {
     if (!request->client->identity().login(primary, Role::primary)) co_return std::nullopt;
     if (table == nullptr) co_return unanswered(*request, "its table is unknown");
-    auto question =
-        ask_primary(request->client, primary, {}, of_no_partition(*request, "SELECT *", *table), request->by());
-    auto response = co_await std::move(question);
+    auto response = co_await ask_primary(request->client, primary, {}, of_no_partition(*request, "SELECT *", *table),
+                                         request->by());
     if (!response) co_return unanswered(*request, response.error());
     if (cluster::is_result(response)) co_return std::nullopt;
     co_return std::move(response).value();

@@ -42,8 +42,7 @@ Task<Result<journal::EntryId>> log_batch(SplitRequest* request, const WriteParts
     request->shard.context().journal->append(
         static_cast<std::uint8_t>(Side::target), routing::kDefaultScope.value(), record,
         [durable](Result<journal::EntryId> entry) { durable.set(std::move(entry)); });
-    auto entry = co_await durable;
-    co_return entry;
+    co_return co_await durable;
 }
 
 Task<SplitResponse> refuse_write(SplitRequest* request, Error why) {
@@ -56,8 +55,7 @@ Task<SplitResponse> refuse_write(SplitRequest* request, Error why) {
     if (why.code != Errc::unsupported && why.code != Errc::invalid_argument && why.code != Errc::server)
         co_return SplitResponse{
             error_frame(request->frame.version(), cql::ErrorCode::overloaded, "Penumbra cannot " + what)};
-    auto response = co_await request->refuse(std::move(what));
-    co_return response;
+    co_return co_await request->refuse(std::move(what));
 }
 
 /// A part of the write is applied, so the error must not tell the driver that nothing happened.
@@ -190,8 +188,7 @@ Task<SplitResponse> split_write(SplitRequest* request) {
     auto& journal = *request->shard.context().journal;
     if (!ready) {
         if (logged) journal.discard(*logged);
-        auto refusal = co_await refuse_write(request, ready.error());
-        co_return refusal;
+        co_return co_await refuse_write(request, ready.error());
     }
 
     auto frame = parts.frame_without_bypasses();

@@ -285,9 +285,7 @@ Task<Result<Bytes>> VirtualSelect::ask(std::string text, std::vector<cql::CellVi
     parameters.names = names;
     Bytes request;
     cql::encode_query(request, head, text, parameters);
-    auto reply =
-        co_await ask_primary(setting_.client, setting_.side, setting_.keyspace, std::move(request), setting_.by);
-    co_return reply;
+    co_return co_await ask_primary(setting_.client, setting_.side, setting_.keyspace, std::move(request), setting_.by);
 }
 
 Task<Result<cql::Rows>> VirtualSelect::ask_values(cql::BoundText selection) {

@@ -22,8 +22,7 @@ Task<Result<cql::Rows>> refuse_read() {
 }
 
 Task<Result<cql::Rows>> ask_node(cluster::Session* session, std::optional<Endpoint> node, Bytes frame, Deadline by) {
-    auto asking = session->send_to(&node, nullptr, std::move(frame), {}, by);
-    AWAIT_VALUE(const auto reply, std::move(asking));
+    AWAIT_VALUE(const auto reply, session->send_to(&node, nullptr, std::move(frame), {}, by));
     CO_TRY(const auto answer, cql::view_frame(reply, cql::Direction::response));
     co_return cql::Rows::from(answer);
 }

@@ -172,8 +172,7 @@ std::vector<std::pair<routing::ScopeId, Side>> WriteGuard::shadows_of(const Writ
 Task<std::optional<WritePurpose>> WriteGuard::expiry(routing::ScopeId scope, Side on,
                                                      std::int64_t read_at_micros) const {
     if (options_.confirm_proof && !INJECT("sync.expire_without_proof")) {
-        auto confirming = options_.confirm_proof(scope, routing::other(on), read_at_micros);
-        const bool is_proven = co_await std::move(confirming);
+        const bool is_proven = co_await options_.confirm_proof(scope, routing::other(on), read_at_micros);
         if (!is_proven) co_return std::nullopt;
     }
     co_return WritePurpose(Kind::expiry, scope, on);

@@ -35,10 +35,11 @@ std::vector<Endpoint> covering_nodes(const GuardedSession& session, const std::s
 
 Task<Status> require_small_partitions(Requester* from, ShapePtr shape, Endpoint node) {
     std::vector<cql::Cell> names{cql::encode_text(shape->table().keyspace), cql::encode_text(shape->table().name)};
-    auto reading = from->read_on(
-        node, "SELECT mebibytes FROM system_views.max_partition_size WHERE keyspace_name = ? AND table_name = ?",
-        std::move(names));
-    AWAIT_VALUE(const auto rows, std::move(reading));
+    AWAIT_VALUE(
+        const auto rows,
+        from->read_on(
+            node, "SELECT mebibytes FROM system_views.max_partition_size WHERE keyspace_name = ? AND table_name = ?",
+            std::move(names)));
     if (rows.empty() || rows.columns().size() != 1) co_return fail(Errc::not_found, "no statistics");
     CO_TRY(const auto mebibytes, cql::decode_bigint(rows[0][0].bytes()));
     // The server rounds up, so 0 means that it has no file of the table.

@@ -320,8 +320,7 @@ Task<Result<cql::Rows>> Requester::read_on(Endpoint node, std::string text, std:
     Bytes request;
     cql::encode_query(request, {}, text, parameters);
     const auto timeout = options_.under_hold ? options_.hold_patience : options_.request_timeout;
-    auto asking = session_.select_frame(node, std::move(request), Deadline::in(Shard::here().clock(), timeout));
-    auto rows = co_await std::move(asking);
+    auto rows = co_await session_.select_frame(node, std::move(request), Deadline::in(Shard::here().clock(), timeout));
     for (const auto& budget : options_.budgets) budget->count_link(side_, rows ? rows.value().byte_count() : 0);
     co_return received(std::move(rows));
 }

@@ -195,8 +195,7 @@ Result<RowStream::Rest> RowStream::take_rows(const cql::Rows& rows) {
 Task<void> RowStream::single_out_partition() {
     const auto tokens = TokenRange::of(pieces_.front().last->token);
     // The rest of the range begins behind the token, which another partition may share.
-    auto listing = from_->read_page(shape_->select_keys(tokens, {}), shape_->range_values(tokens), {}, 0);
-    const auto keys = co_await std::move(listing);
+    const auto keys = co_await from_->read_page(shape_->select_keys(tokens, {}), shape_->range_values(tokens), {}, 0);
     // The range can go on as it is, and its next request meets any lasting failure.
     if (!keys || keys.value().size() != 1) co_return;
     const auto rest = divide(pieces_.front());

@@ -113,14 +113,11 @@ Task<Status> RowWriter::send_together(std::span<const KeyedWrite> writes, cluste
     if (!permitted) co_return fail(std::move(permitted.error()));
     const WriteBatch batch(writes, wall_seconds());
     auto sending = session_.batch(std::move(permitted.value()), batch.statements(), std::move(options));
-    auto sent = co_await std::move(sending);
-    co_return sent;
+    co_return co_await std::move(sending);
 }
 
 Task<Status> RowWriter::write_once(KeyedWrite one, cql::WriteKind kind) {
-    auto writing = write_once(std::span(&one, 1), kind);
-    auto done = co_await std::move(writing);
-    co_return done;
+    co_return co_await write_once(std::span(&one, 1), kind);
 }
 
 Task<Status> RowWriter::write_once(std::span<const KeyedWrite> writes, cql::WriteKind kind) {
@@ -278,8 +275,7 @@ Task<Status> RowWriter::write_all(std::shared_ptr<const std::vector<KeyedWrite>>
     const auto count = std::min(std::max<std::size_t>(at_once, 1), lanes->writes->size());
     tasks.reserve(count);
     for (std::size_t i = 0; i < count; ++i) tasks.push_back(lane(this, lanes));
-    auto written = co_await all_succeed(std::move(tasks));
-    co_return written;
+    co_return co_await all_succeed(std::move(tasks));
 }
 
 }  // namespace penumbra::sync

@@ -77,8 +77,7 @@ bool Work::holds_back(const OwedResync& row) const {
 Task<Status> Work::drain(Drain call, PlacePtr place, WaitNote::Wait* wait) {
     for (std::size_t attempt = 1;; ++attempt) {
         if (stop.requested()) co_return fail(Errc::cancelled, "stopped");
-        auto draining = (pair.traffic.*call)(pair.scope_id, place, soon());
-        auto drained = co_await std::move(draining);
+        auto drained = co_await (pair.traffic.*call)(pair.scope_id, place, soon());
         if (drained) co_return drained;
         const bool waits_it_out = is_job() && classify(drained.error()) == Failure::passing;
         if (!waits_it_out && attempt >= options.attempts) co_return drained;
@@ -95,8 +94,7 @@ Task<Status> Work::settle(PlacePtr place, std::vector<OwedResync> rows) {
 
 Task<Status> Work::settle_requests(PlacePtr place) {
     WaitNote::Wait wait(options.note);
-    auto settled = co_await drain(&LiveTraffic::settle, std::move(place), &wait);
-    co_return settled;
+    co_return co_await drain(&LiveTraffic::settle, std::move(place), &wait);
 }
 
 RangeLock::Range Work::range_of(const TableShape& shape, const TokenRange& tokens) const {

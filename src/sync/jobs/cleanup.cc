@@ -75,8 +75,7 @@ Task<Status> DeletePass::reset_counters(const RowItem* row) {
     }
     if (changes.empty()) co_return ok();
     KeyedWrite write{shape_, row->key, plan_counter_change(*shape_, row->key, changes)};
-    auto written = co_await writer_.write_once(std::move(write), cql::WriteKind::counter);
-    co_return written;
+    co_return co_await writer_.write_once(std::move(write), cql::WriteKind::counter);
 }
 
 /// A tenant may return to the target, where a tombstone from the future would hide its row.

@@ -65,8 +65,7 @@ Task<Status> write_rows(Work* work, ShapePtr shape, std::vector<RowItem> rows, s
     }
     work->pass_strays(*writes);
     AWAIT_OK(work->to.write_all(std::move(writes), RowWriter::Together::yes));
-    auto begun = co_await markers.begin(std::move(shape), std::move(bare));
-    co_return begun;
+    co_return co_await markers.begin(std::move(shape), std::move(bare));
 }
 
 struct CopiedPage {
@@ -112,8 +111,7 @@ Task<Result<decltype(SplitRun::unread)>> repair_split(SplitRun* run) {
     Work work(run->work.pair, run->work.options, run->work.stop);
     work.options.copied_side.reset();  // A copy does not see pending writes, so it must end no row.
     SplitRun again(work, run->split);
-    auto comparing = compare_split(&again, Fix::repair);
-    AWAIT_OK(std::move(comparing));
+    AWAIT_OK(compare_split(&again, Fix::repair));
     co_return std::move(again.unread);
 }
 
@@ -193,8 +191,7 @@ Task<Result<Report>> Copy::run(StopSignal& stop) {
                        fmt::format("the schemas differ: {}. {}", fmt::join(problems, "; "), kSchemaRemedy));
 
     // Requests that began before the scope was shadowed have ended when it says so; what they wrote we then read.
-    auto settling = work.settle();
-    AWAIT_OK(std::move(settling));
+    AWAIT_OK(work.settle());
     Scan scan(work, scan_, Reads::primary, copy_split, &meter_);
     std::set<std::string> tables;
     for (;;) {

@@ -132,10 +132,9 @@ Task<Status> Verify::examine(SplitRun* run, std::vector<RowKey> keys, bool* is_b
 /// The split counts in `differing_splits_` from its first difference until it has ended with all of them repaired.
 Task<Status> Verify::verify_split(SplitRun* run) {
     bool is_blamed = false;
-    auto comparing = compare_split(
+    auto compared = co_await compare_split(
         run, options_.repair == Repair::yes ? Fix::repair : Fix::report,
         [this, run, &is_blamed](std::vector<RowKey> keys) { return examine(run, std::move(keys), &is_blamed); });
-    auto compared = co_await std::move(comparing);
     run->work.options.on_difference = nullptr;
     if (is_blamed && compared && run->work.report.is_clean()) --differing_splits_;
     co_return compared;

@@ -224,8 +224,7 @@ Task<Status> WatchPass::check_recorded(const cql::Table* source, const cql::Tabl
             add_batches(&WatchPass::check, shape.value(), id, on, std::move(keys[static_cast<std::size_t>(on)]), stop,
                         tasks);
     }
-    auto checked = co_await all_succeed(std::move(tasks));
-    co_return checked;
+    co_return co_await all_succeed(std::move(tasks));
 }
 
 Task<Status> WatchPass::check_removals(const cql::Table* source, const cql::Table* target, StopSignal* stop) {
@@ -309,8 +308,7 @@ Task<Status> WatchPass::read_removed(ShapePtr shape, Work* work, routing::Side o
     if (key_only.empty()) co_return ok();
     // The next check of the recorded keys may be a minute away.
     record_key_only(evidence, id, *shape, key_only);
-    auto checked = co_await check(std::move(shape), work, on, std::move(key_only));
-    co_return checked;
+    co_return co_await check(std::move(shape), work, on, std::move(key_only));
 }
 
 Task<Status> WatchPass::scan(const ScopeGroup* group, const cql::Table* source, const cql::Table* target,
@@ -324,8 +322,7 @@ Task<Status> WatchPass::scan(const ScopeGroup* group, const cql::Table* source, 
     const auto handler = [this, group](SplitRun* run) { return search(run, group); };
     Scan rows(work, {.scanner = options_.scanner}, Reads::primary, handler);
     std::vector<ShapePtr> shapes(1, shape);
-    auto scanned = co_await rows.run(std::move(shapes));
-    co_return scanned;
+    co_return co_await rows.run(std::move(shapes));
 }
 
 Task<Status> WatchPass::search(SplitRun* run, const ScopeGroup* group) {
@@ -412,8 +409,7 @@ Task<Status> WatchPass::check(ShapePtr shape, Work* work, routing::Side on, std:
     // A retry may end the rejection while these rows are read.
     const bool had_rejected = has_rejected(id, on);
     co_await original->reserve(keys.size());
-    auto reading = read_neighbours(shape, original, keys, std::nullopt, &density_);
-    auto read = co_await std::move(reading);
+    auto read = co_await read_neighbours(shape, original, keys, std::nullopt, &density_);
     original->release(keys.size());
     CO_TRY(const auto originals, std::move(read));
     std::vector<RowKey> absent;
@@ -438,8 +434,7 @@ Task<Status> WatchPass::check(ShapePtr shape, Work* work, routing::Side on, std:
     checks_[id].rows += ends ? ends.value().waiting.size() : count;
     if (!ends) co_return fail(ends.error());
     if (!ends.value().waiting.empty()) checks_[id].obstacle = ends.value().obstacle;
-    auto taken = co_await take_ends(shape, work, on, &ends.value(), had_rejected || has_rejected(id, on));
-    co_return taken;
+    co_return co_await take_ends(shape, work, on, &ends.value(), had_rejected || has_rejected(id, on));
 }
 
 bool WatchPass::has_rejected(routing::ScopeId id, routing::Side on) const {
@@ -486,10 +481,7 @@ Task<Status> WatchPass::take_ends(ShapePtr shape, Work* work, routing::Side on, 
                                                      wall_seconds());
     }
     record.remove(id, *shape, ends->newer);
-    for (auto& row : missing) {
-        auto appending = options_.resync(id, routing::other(on), std::move(row));
-        AWAIT_OK(std::move(appending));
-    }
+    for (auto& row : missing) AWAIT_OK(options_.resync(id, routing::other(on), std::move(row)));
     co_return ok();
 }
 

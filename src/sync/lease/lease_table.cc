@@ -130,8 +130,7 @@ Task<Lessor::Result> LeaseTable::run(std::uint64_t job, Lessor::Request request)
 Task<void> LeaseTable::watch_members() {
     while (!stop_.requested()) {
         const auto seen = options_.members_changed->version();
-        auto listing = options_.members();
-        const auto listed = co_await std::move(listing);
+        const auto listed = co_await options_.members();
         for (auto& [id, member] : members_) member.is_listed = std::ranges::count(listed, id) > 0;
         for (const auto id : listed) {
             const auto [entry, is_new] = members_.try_emplace(id);
@@ -154,8 +153,7 @@ Task<void> LeaseTable::serve(Member* member) {
         if (member->is_listed || !member->leases.empty()) {
             auto order = next_order(*member);
             const auto round = order.round;
-            auto calling = options_.call(member->id, std::move(order));
-            auto report = co_await std::move(calling);
+            auto report = co_await options_.call(member->id, std::move(order));
             if (report) {
                 take(*member, round, std::move(report).value());
             } else {

@@ -153,8 +153,7 @@ Task<Result<std::vector<std::int64_t>>> CellRepair::save_absences(ShapePtr shape
         }
     }
     if (entries.empty()) co_return ids;
-    auto saving = undo->save(work_.pair.scope_id, entries, UndoLog::Need::expendable);
-    AWAIT_VALUE(auto id, std::move(saving));
+    AWAIT_VALUE(auto id, undo->save(work_.pair.scope_id, entries, UndoLog::Need::expendable));
     for (std::size_t i = 0; i < entries.size(); ++i, ++id) {
         owners[i]->saved[entries[i].before_using + entries[i].after_using] = id;
         ids.push_back(id);
@@ -172,8 +171,7 @@ Task<Status> CellRepair::save_deletions(ShapePtr shape, Suspects suspects) {
     if (!ids) co_return fail(std::move(ids).error());
     if (ids.value().empty()) co_return ok();
     work_.report.saved_for_undo += ids.value().size();
-    auto confirming = work_.options.evidence.undo->confirm(work_.pair.scope_id, std::move(ids).value());
-    AWAIT_OK(std::move(confirming));
+    AWAIT_OK(work_.options.evidence.undo->confirm(work_.pair.scope_id, std::move(ids).value()));
     co_return ok();
 }
 
@@ -262,8 +260,7 @@ Task<Status> CellRepair::repair_gently(ShapePtr shape, Suspects suspects) {
         for (auto& one : plan_deletes(*shape, key, remove, own_times)) add(std::move(one));
     }
     work_.pass_strays(*writes);
-    auto done = co_await work_.to.write_all(std::move(writes));
-    co_return done;
+    co_return co_await work_.to.write_all(std::move(writes));
 }
 
 Task<Status> CellRepair::force(ShapePtr shape, Suspect* suspect) {
@@ -281,8 +278,7 @@ Task<Status> CellRepair::force(ShapePtr shape, Suspect* suspect) {
     }
     const auto now = work_.wall_micros();
     work_.options.evidence.floors->add_stray(routing::other(work_.pair.primary), suspect->key.token, now, now);
-    auto forced = co_await force_at(shape, suspect, now);
-    co_return forced;
+    co_return co_await force_at(shape, suspect, now);
 }
 
 Task<Status> CellRepair::force_at(ShapePtr shape, Suspect* suspect, std::int64_t now) {
@@ -367,8 +363,7 @@ Task<Status> CellRepair::remove_bare(ShapePtr shape, Suspect* suspect, std::int6
     if (!suspect->shadow || !suspect->shadow->cells.empty() || !suspect->shadow->wholes.empty()) co_return ok();
     work_.raise_floor(suspect->key, now);
     KeyedWrite write{shape, suspect->key, plan_row_delete(*shape, suspect->key, now)};
-    auto removed = co_await work_.to.write(std::move(write));
-    co_return removed;
+    co_return co_await work_.to.write(std::move(write));
 }
 
 }  // namespace penumbra::sync

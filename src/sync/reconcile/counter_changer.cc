@@ -28,8 +28,7 @@ Task<Status> add_to_counters(Work* work, ShapePtr shape, const RowKey* key, cons
         work->knows_counter_shards = false;
     }
     KeyedWrite write{shape, *key, plan_counter_change(*shape, *key, *changes)};
-    auto done = co_await work->to.write_once(std::move(write), cql::WriteKind::counter);
-    co_return done;
+    co_return co_await work->to.write_once(std::move(write), cql::WriteKind::counter);
 }
 
 }  // namespace penumbra::sync

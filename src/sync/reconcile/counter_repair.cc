@@ -11,8 +11,7 @@ Task<Status> repair_counters(Work* work, ShapePtr shape, const Suspect* suspect)
     const auto& key = suspect->key;
     if (!suspect->primary && !key.is_static) {
         KeyedWrite write{shape, key, plan_row_delete(*shape, key, work->wall_micros())};
-        auto deleted = co_await work->to.write(std::move(write));
-        co_return deleted;
+        co_return co_await work->to.write(std::move(write));
     }
     const auto& wanted_row = image_or_nothing(suspect->primary);
     std::vector<CounterChange> changes;

@@ -21,8 +21,7 @@ Task<Status> look_up(Work* work, ElementLookup* lookup) {
         CO_TRY(lookup->take(page, work->wall_seconds()));
         paging_state = page.paging_state().value_or(Bytes());
     }
-    auto done = co_await look_up_all(work, lookup->rest());
-    co_return done;
+    co_return co_await look_up_all(work, lookup->rest());
 }
 
 Task<Status> look_up_all(Work* work, std::vector<ElementLookup> lookups) {

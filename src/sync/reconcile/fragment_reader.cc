@@ -92,8 +92,7 @@ Status FragmentReader::take(const cql::Rows& answer, const Endpoint& node, Fragm
 Task<Status> FragmentReader::read_halves(FragmentRun run) {
     if (run.size() == 1) co_return ok();
     AWAIT_OK(read_quorum(run.first(run.size() / 2)));
-    auto done = co_await read_quorum(run.subspan(run.size() / 2));
-    co_return done;
+    co_return co_await read_quorum(run.subspan(run.size() / 2));
 }
 
 Task<Status> FragmentReader::read_quorum(FragmentRun run) {
@@ -112,10 +111,7 @@ Task<Status> FragmentReader::read_quorum(FragmentRun run) {
         const bool is_refused = !read && !fragments_may_come(read.error());
         // max_partition_key_restrictions_per_query may be lower than its default.
         const bool has_too_many_keys = is_refused && read.error().what.find("cartesian") != std::string::npos;
-        if (has_too_many_keys || (read && read.value().size() >= kMaxFragments)) {
-            auto done = co_await read_halves(run);
-            co_return done;
-        }
+        if (has_too_many_keys || (read && read.value().size() >= kMaxFragments)) co_return co_await read_halves(run);
         if (is_refused) co_return fail(std::move(read).error());
         if (!read) {
             failure = fail(std::move(read).error());

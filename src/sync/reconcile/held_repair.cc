@@ -164,8 +164,7 @@ Task<Status> HeldRepair::leave_out_awaited(ShapePtr shape, Suspects suspects) {
         return differs(suspect) && rows_.is_left_to_replay(*shape, suspect);
     });
     // An order that was carried out since the reads is owed no more, and what they showed is over.
-    auto read = co_await rows_.read_both(shape, suspects);
-    co_return read;
+    co_return co_await rows_.read_both(shape, suspects);
 }
 
 void HeldRepair::leave_out_unforced(const TableShape& shape, std::vector<Suspect>& suspects) {
@@ -270,8 +269,7 @@ Task<Status> HeldRepair::copy_step(ShapePtr shape, Suspects suspects) {
     AWAIT_OK(rows_.keep_repairable(shape, suspects));
     auto writing =
         shape->table().is_counter ? copy_counters(&work_, shape, *suspects) : copy_lists(&rows_, shape, suspects);
-    auto copied = co_await cover(shape, suspects, std::move(writing));
-    co_return copied;
+    co_return co_await cover(shape, suspects, std::move(writing));
 }
 
 }  // namespace penumbra::sync

@@ -146,8 +146,7 @@ Result<std::vector<Write>> ListChanger::plan_whole() {
 Task<Status> ListChanger::add(std::vector<BytesView> elements, std::vector<Times> times, ListWrite how,
                               std::int64_t after) {
     CO_TRY(auto writes, plan(elements, std::move(times), how, after));
-    auto done = co_await send(std::move(writes));
-    co_return done;
+    co_return co_await send(std::move(writes));
 }
 
 Task<Status> ListChanger::change(const WholeImage* there) {
@@ -165,13 +164,11 @@ Task<Status> ListChanger::change(const WholeImage* there) {
         }
         if (primary_ == nullptr) {
             std::vector<Write> deletion(1, plan_column_delete(*shape_, key_, column_, at + 1));
-            auto done = co_await send(std::move(deletion));
-            co_return done;
+            co_return co_await send(std::move(deletion));
         }
         auto times = times_of(wanted, 0, there);
         for (auto& life : times) life.written = at + 1;
-        auto done = co_await add(std::move(wanted), std::move(times), ListWrite::overwrite);
-        co_return done;
+        co_return co_await add(std::move(wanted), std::move(times), ListWrite::overwrite);
     }
 
     const auto steps = list_steps(*type.elements[0], wanted, elements);
@@ -203,8 +200,7 @@ Task<Status> ListChanger::change(const WholeImage* there) {
         const bool stays = i < steps.remove_first || i >= steps.remove_first + steps.remove_count;
         if (stays) after = std::max(after, there->times[i].written);
     }
-    auto done = co_await add(std::move(missing), std::move(times), steps.how, after);
-    co_return done;
+    co_return co_await add(std::move(missing), std::move(times), steps.how, after);
 }
 
 }  // namespace penumbra::sync

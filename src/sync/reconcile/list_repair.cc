@@ -148,8 +148,7 @@ Task<Status> copy_lists(RowComparer* rows, ShapePtr shape, Suspects suspects) {
     for (auto& suspect : *suspects) {
         if (suspect.primary) tasks.push_back(copy_lists_of_row(rows, shape, &suspect));
     }
-    auto done = co_await all_succeed(std::move(tasks));
-    co_return done;
+    co_return co_await all_succeed(std::move(tasks));
 }
 
 }  // namespace penumbra::sync

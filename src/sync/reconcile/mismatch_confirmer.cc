@@ -12,8 +12,7 @@ Task<Status> MismatchConfirmer::read_in_order(ShapePtr shape, Suspects suspects)
     AWAIT_OK(rows_.settle(shape, suspects));
     AWAIT_OK(rows_.read_primary(shape, suspects));
     AWAIT_OK(rows_.settle(shape, suspects));
-    auto last = co_await rows_.read_shadow(shape, suspects);
-    co_return last;
+    co_return co_await rows_.read_shadow(shape, suspects);
 }
 
 Task<Result<Suspects>> MismatchConfirmer::find_stable(ShapePtr shape, Suspects suspects) {

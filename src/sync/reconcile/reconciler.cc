@@ -28,10 +28,7 @@ bool Reconciler::is_suspect(const TableShape& shape, const RowItem* primary, con
 }
 
 Task<Status> Reconciler::examine(ShapePtr shape, std::vector<RowKey> keys) {
-    if (shape->table().is_counter) {
-        auto examined = co_await examine_counters(std::move(shape), std::move(keys));
-        co_return examined;
-    }
+    if (shape->table().is_counter) co_return co_await examine_counters(std::move(shape), std::move(keys));
     const auto pending = suspects_of(std::move(keys));
     auto confirmed = std::make_shared<std::vector<Suspect>>();
 

@@ -118,8 +118,7 @@ Task<Status> repair_key(Work* work, ShapePtr shape, RowKey key) {
     Split split{shape, TokenRange::of(key.token)};
     split.row = std::move(key);
     SplitRun run(*work, split);
-    auto compared = co_await repair_range(&run);
-    co_return compared;
+    co_return co_await repair_range(&run);
 }
 
 /// The row of the order, and the statics if the table has any: a row's statement may write them too.
@@ -133,8 +132,7 @@ Task<Status> repair_row(Work* work, ShapePtr shape, OwedResync order) {
         AWAIT_OK(repair_key(work, shape, std::move(statics)));
     }
     key.clustering = std::move(order.clustering);
-    auto done = co_await repair_key(work, std::move(shape), std::move(key));
-    co_return done;
+    co_return co_await repair_key(work, std::move(shape), std::move(key));
 }
 
 }  // namespace

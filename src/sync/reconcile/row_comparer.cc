@@ -108,8 +108,7 @@ Task<Status> RowComparer::read_neighbouring(ShapePtr shape, Suspects suspects) {
     std::vector<Task<Status>> tasks;
     tasks.push_back(read_together(shape, suspects, &work.from));
     tasks.push_back(read_together(shape, suspects, &work.to));
-    auto done = co_await all_succeed(std::move(tasks));
-    co_return done;
+    co_return co_await all_succeed(std::move(tasks));
 }
 
 Task<Result<std::vector<std::optional<RowImage>>>> RowComparer::primary_again(ShapePtr shape, Suspects suspects) {

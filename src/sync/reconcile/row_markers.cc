@@ -124,8 +124,7 @@ Task<Result<bool>> RowMarkers::may_have_outlived(ShapePtr shape, const RowKey* k
                                                  routing::Side copied_side) {
     if (on != copied_side && !may_be_guess(*shape, *key, on)) co_return false;
     on_ = on;
-    auto remembers = co_await other_remembers(std::move(shape));
-    co_return remembers;
+    co_return co_await other_remembers(std::move(shape));
 }
 
 bool RowMarkers::has_probably_expired(const TableShape& shape, const RowKey& key, routing::Side on) const {
@@ -219,8 +218,7 @@ Task<Status> RowMarkers::fill_gap(ShapePtr shape, const RowKey* key, const CellI
     auto writes = std::make_shared<std::vector<KeyedWrite>>();
     for (auto& write : plan_writes(*shape, *key, {earliest}, Marker::by_insert, times).writes)
         writes->push_back({shape, *key, std::move(write)});
-    auto written = co_await work_.to.write_all(std::move(writes));
-    co_return written;
+    co_return co_await work_.to.write_all(std::move(writes));
 }
 
 std::int64_t RowMarkers::deletion_time(const TableShape& shape, const RowKey& key, std::size_t attempt) const {

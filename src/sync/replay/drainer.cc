@@ -41,8 +41,7 @@ Task<void> Drainer::drain_rows(QueuedPtr queued, std::uint64_t claim) {
         const auto* table = schema ? schema->table(rows.keyspace, rows.table) : nullptr;
         // The resync of a row includes the static columns, which a write to any row may change.
         if (table != nullptr && !table->of_kind(cql::ColumnKind::static_).empty()) table = nullptr;
-        auto draining = context_.traffic.settle(queued->item->scope(), place_of({&rows, 1}, table), by);
-        drained = co_await std::move(draining);
+        drained = co_await context_.traffic.settle(queued->item->scope(), place_of({&rows, 1}, table), by);
     }
     finish(queued, claim, drained.has_value());
 }

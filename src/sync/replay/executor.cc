@@ -255,8 +255,8 @@ Task<Status> Executor::send_list_writes(const Item* item, const Statement* batch
         const auto to = write.is_for_source ? routing::Side::source : routing::Side::target;
         bool is_applied = false;
         for (std::size_t i = 0; i < write.probes.size() && !is_applied; ++i) {
-            auto probing = session(to).select_frame(std::nullopt, write.probes[i], context_.request_deadline());
-            AWAIT_VALUE(const auto found, std::move(probing));
+            AWAIT_VALUE(const auto found,
+                        session(to).select_frame(std::nullopt, write.probes[i], context_.request_deadline()));
             is_applied = !found.empty();
         }
         if (is_applied) continue;

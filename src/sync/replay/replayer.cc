@@ -315,10 +315,8 @@ Task<void> Replayer::run_step(RunningStep step, Action action) {
     const auto timer = may_be_long ? Shard::here().call_in(long_after, leave_window) : TimerId{0};
 
     std::optional<StepOutcome> outcome;
-    if (!step.stop->requested() && step.queued->state == QueuedItem::State::running) {
-        auto running = dispatch(step, action, promotion);
-        outcome = co_await std::move(running);
-    }
+    if (!step.stop->requested() && step.queued->state == QueuedItem::State::running)
+        outcome = co_await dispatch(step, action, promotion);
     if (may_be_long) Shard::here().cancel(timer);
     if (!is_scan) bytes.give(size);
     if (promotion) promoted_steps_.give(1);
@@ -452,8 +450,7 @@ Task<bool> Replayer::await_writes(Rows table, std::int64_t before, Deadline by) 
         return !queue_.find_if(std::nullopt, will_be_sent) &&
                !(context_.journal.can_load(context_.stream()) && std::ranges::any_of(scopes_, has_older_spilled));
     };
-    const bool is_clear = co_await progressed_.wait_until(by, has_none, &stop_);
-    co_return is_clear;
+    co_return co_await progressed_.wait_until(by, has_none, &stop_);
 }
 
 }  // namespace penumbra::sync

@@ -30,8 +30,7 @@ bool Confirmer::may_change(const TableShape& shape, const RowKey& key) const {
 Task<Status> Confirmer::settle(ShapePtr shape, RowKey key) {
     RowComparer rows(work_, Fix::report);
     const auto suspects = suspects_of({std::move(key)});
-    auto settled = co_await rows.settle(std::move(shape), suspects);
-    co_return settled;
+    co_return co_await rows.settle(std::move(shape), suspects);
 }
 
 Task<Result<Report>> Confirmer::confirm(ShapePtr shape, std::vector<RowKey> keys) {

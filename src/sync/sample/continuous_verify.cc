@@ -76,8 +76,7 @@ Task<Status> scan_group(Comparison* comparison, Extent::TableName name, TokenRan
     Scan rows(work, {.scanner = context->scanner, .range = range}, Reads::both,
               std::bind_front(compare_group, comparison));
     std::vector<ShapePtr> shapes(1, shape);
-    auto scanned = co_await rows.run(std::move(shapes));
-    co_return scanned;
+    co_return co_await rows.run(std::move(shapes));
 }
 
 }  // namespace

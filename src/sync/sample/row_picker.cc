@@ -234,8 +234,7 @@ Task<Result<std::vector<PickedRow>>> RowPicker::pick(TableMemory* memory) {
     }
     const auto points_of_each = pass_.points / std::max<std::size_t>(partitions->size(), 1);
     const auto rows_of_each = std::clamp<std::size_t>(points_of_each, 1, pass_.rows_per_partition);
-    auto rows = co_await rows_of(std::move(*partitions), rows_of_each);
-    co_return rows;
+    co_return co_await rows_of(std::move(*partitions), rows_of_each);
 }
 
 Task<std::vector<PickedRow>> RowPicker::neighbours_of(const PickedRow* row) {
@@ -258,8 +257,7 @@ Task<std::vector<PickedRow>> RowPicker::neighbours_of(const PickedRow* row) {
     for (const auto& key : keys) {
         if (key.token != token && may_be_sampled(key)) partitions[key][static_cast<std::size_t>(row->side)] = true;
     }
-    auto rows = co_await rows_of(std::move(partitions), 1);
-    co_return rows;
+    co_return co_await rows_of(std::move(partitions), 1);
 }
 
 Task<std::vector<PickedRow>> RowPicker::rows_of(Partitions partitions, std::size_t rows_of_each) {

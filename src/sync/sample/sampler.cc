@@ -55,8 +55,7 @@ Task<bool> is_being_dropped(const SampleContext* context, SampleReads* reads, Ex
         });
     };
     const auto by = Deadline::in(Shard::here().clock(), reads->options.request_timeout);
-    const bool has_gone = co_await context->evidence.clusters_changed->wait_until(by, is_gone, &reads->stop);
-    co_return has_gone;
+    co_return co_await context->evidence.clusters_changed->wait_until(by, is_gone, &reads->stop);
 }
 
 /// `recorded` is by Side.
@@ -96,8 +95,7 @@ Task<Status> find_truncations(const SampleContext* context, SamplePass* pass,
         const SelectOnNode select = [&cluster](std::string text, std::vector<cql::Cell> values) {
             return cluster.read(std::move(text), std::move(values), {}, 0, cql::Consistency::one);
         };
-        auto asking = last_truncations(select, cluster.session().is_scylla());
-        auto all = co_await std::move(asking);
+        auto all = co_await last_truncations(select, cluster.session().is_scylla());
         if (!all) {
             (*warn)(all.error());
             co_return ok();
@@ -288,8 +286,7 @@ Task<Status> Sampler::run_pass(PassPtr pass, SampleSize size) {
     auto largest = adds_largest ? thin_tables(std::move(tables), points) : Tables();
     const auto left_thin = largest.size() - std::min(largest.size(), kLargestTables);
     largest.resize(largest.size() - left_thin);
-    auto sweeping_largest = sweep(pass.get(), std::move(largest), kRangePoints, {});
-    auto more = co_await std::move(sweeping_largest);
+    auto more = co_await sweep(pass.get(), std::move(largest), kRangePoints, {});
     if (!sampled || !more || !pass->reads.is_paced) co_return sampled ? more : sampled;
 
     auto& reach = *options_.reach;
@@ -329,8 +326,7 @@ Task<Status> Sampler::check(std::vector<routing::ScopeId> scopes, SampleSize siz
 Task<Result<bool>> Sampler::compare(routing::ScopeId scope, OwedResync partition) {
     const auto hold = gate_.try_hold();
     if (!hold) co_return fail(Errc::shutting_down, "penumbra is stopping");
-    auto differs = co_await compare_partition(&context_, scope, std::move(partition), &stop_);
-    co_return differs;
+    co_return co_await compare_partition(&context_, scope, std::move(partition), &stop_);
 }
 
 Task<void> Sampler::keep_sampling() {

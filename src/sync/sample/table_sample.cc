@@ -63,8 +63,7 @@ Task<Status> TableSample::examine(std::vector<PickedRow> rows) {
             confirmations.push_back(confirm(std::move(one)));
         }
     }
-    auto confirmed = co_await all_succeed(std::move(confirmations));
-    co_return confirmed;
+    co_return co_await all_succeed(std::move(confirmations));
 }
 
 Task<Result<std::optional<RowOutline>>> TableSample::read_primary(const PickedRow* row, SampleReader::Level level) {
@@ -82,10 +81,9 @@ Task<TableSample::Suspicion> TableSample::look(PickedRow row) {
         const auto there = co_await read_primary(&seen.row, SampleReader::Level::one);
         seen.is_on_primary = !there || outline.is_within(there.value());
     }
-    auto reading =
-        reader_.read_replicas(routing::other(seen.row.primary()), &shape_->table(), key.token,
-                              picker_.queries().select(key), shape_->key_values(key.partition, key.clustering));
-    const auto answers = co_await std::move(reading);
+    const auto answers = co_await reader_.read_replicas(routing::other(seen.row.primary()), &shape_->table(), key.token,
+                                                        picker_.queries().select(key),
+                                                        shape_->key_values(key.partition, key.clustering));
     for (const auto& answer : answers) {
         auto& is_there = seen.on_shadow.emplace_back();
         if (!answer) continue;

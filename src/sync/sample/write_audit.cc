@@ -88,8 +88,8 @@ Task<Result<bool>> may_be_truncated(Work* work, const WriteSample* sample) {
         const SelectOnNode select = [side](std::string text, std::vector<cql::Cell> values) {
             return side->read(std::move(text), std::move(values), {}, 0, cql::Consistency::one);
         };
-        auto asking = last_truncation(select, side->session().is_scylla(), sample->row.keyspace, sample->row.table);
-        AWAIT_VALUE(const auto millis, std::move(asking));
+        AWAIT_VALUE(const auto millis,
+                    last_truncation(select, side->session().is_scylla(), sample->row.keyspace, sample->row.table));
         if (millis && *millis >= since) co_return true;
     }
     co_return false;
@@ -176,8 +176,7 @@ Task<Status> WriteAudit::judge_read(const WriteSample* sample) {
     if (Shard::here().now() - sample->taken_at > kOldestSample) co_return fail(Errc::cancelled, "the read is outdated");
     AWAIT_VALUE(const bool differs, options_.compare_partition(sample->scope, sample->row));
     if (differs) {
-        auto appending = options_.resync(*sample);
-        const auto appended = co_await std::move(appending);
+        const auto appended = co_await options_.resync(*sample);
         CO_TRY(appended);
     }
     ++(differs ? sample->of_read->resynced : sample->of_read->equal);
@@ -196,8 +195,7 @@ Task<void> WriteAudit::report(const WriteSample* sample, std::string example) {
                   {kv("table", table), kv("statement", sample->statement)});
     }
     options_.differs(*sample, example);
-    auto appending = options_.resync(*sample);
-    const auto appended = co_await std::move(appending);
+    const auto appended = co_await options_.resync(*sample);
     if (!appended)
         log_.warn("cannot journal the repair of a sampled write; run `penumbra verify --repair`",
                   {kv("table", table), kv("error", appended.error())});

@@ -73,8 +73,7 @@ Task<Result<ShapePtr>> LiveTables::now(ShapePtr known) {
     if (primary != nullptr && shadow != nullptr && difference(primary, shadow).empty() &&
         primary->columns == known->table().columns)
         co_return known;
-    auto changed = co_await as_of_now(std::move(known));
-    co_return changed;
+    co_return co_await as_of_now(std::move(known));
 }
 
 Task<Result<ShapePtr>> LiveTables::as_of_now(ShapePtr known) {

@@ -262,8 +262,7 @@ Task<Scan::Attempt> Scan::attempt(Running* running) {
         if (leased) co_return std::move(*leased);
         running->progress.restart();
     }
-    auto tried = co_await attempt_on_worker(running, &running->split, &running->progress);
-    co_return tried;
+    co_return co_await attempt_on_worker(running, &running->split, &running->progress);
 }
 
 bool Scan::may_lease(const Running& running) const {
@@ -287,9 +286,8 @@ Task<std::optional<Scan::Attempt>> Scan::attempt_by_lease(Running* running) {
     using State = Lessor::Result::State;
     auto& table = *running->table;
     running->is_leased = true;
-    auto leasing = options_.lessor->run({&work_, reads_, &running->split, &running->progress, running->budget,
-                                         work_.options.writes_in_flight * share_.writes, table.page_rows});
-    auto result = co_await std::move(leasing);
+    auto result = co_await options_.lessor->run({&work_, reads_, &running->split, &running->progress, running->budget,
+                                                 work_.options.writes_in_flight * share_.writes, table.page_rows});
     running->is_leased = false;
     changed_->notify();
     Attempt done;
@@ -349,8 +347,7 @@ Task<Scan::Attempt> Scan::attempt_here(Pair pair, WorkOptions options, StopSigna
     work.patience_for_ends = attempt.patience_for_ends;
     work.from.page_rows(name) = work.to.page_rows(name) = attempt.page_rows;
     SplitRun run(work, *split, progress);
-    auto handling = (*handler)(&run);
-    attempt.status = co_await std::move(handling);
+    attempt.status = co_await (*handler)(&run);
     attempt.patience_for_ends = work.patience_for_ends;
     attempt.page_rows = work.from.page_rows(name);
     attempt.report = std::move(work.report);
