@@ -23,7 +23,8 @@ from .common import ToolError, cache_dir, file_lock, free_port, pidfd_open
 from .maven import fetch_jars
 
 # Pinned: results must not change because a mirror has something newer today.
-RELEASES = {"2.2": "2.2.19", "3.0": "3.0.31", "3.11": "3.11.19", "4.1": "4.1.10", "5.0": "5.0.9"}
+# Maven Central has no cassandra-thrift for a 3.0 after 3.0.29.
+RELEASES = {"2.2": "2.2.19", "3.0": "3.0.29", "3.11": "3.11.19", "4.1": "4.1.10", "5.0": "5.0.9"}
 # These run only on Java 8, and have older names in cassandra.yaml.
 BEFORE_4 = ("2.2", "3.0", "3.11")
 
