@@ -1,8 +1,7 @@
 cmake_minimum_required(VERSION 4.4)
 project(penumbra VERSION 0.2.0 LANGUAGES C CXX)
 
-# The cross build is exempt, because Debian has no cross compiler of this version.
-if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 16 AND NOT CMAKE_CROSSCOMPILING)
+if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 16)
   message(FATAL_ERROR "${CMAKE_CXX_COMPILER} is GCC ${CMAKE_CXX_COMPILER_VERSION}, and Penumbra requires GCC 16. "
     "Install it, for example with tools/toolchain, and delete ${CMAKE_BINARY_DIR}.")
 endif()
