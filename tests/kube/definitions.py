@@ -18,10 +18,10 @@ from penumbra_tools.go_programs import module
 FIELD_LISTS = Path(__file__).resolve().parents[2] / "src/kube/tests/data/crd-fields.txt"
 
 CHART_DEFINITIONS = {
-    "github.com/prometheus-operator/prometheus-operator@v0.92.1": [
+    "github.com/prometheus-operator/prometheus-operator@v0.96.0": [
         "example/prometheus-operator-crd/monitoring.coreos.com_servicemonitors.yaml",
         "example/prometheus-operator-crd/monitoring.coreos.com_prometheusrules.yaml"],
-    "github.com/cert-manager/cert-manager@v1.21.0": ["deploy/crds/cert-manager.io_certificates.yaml"],
+    "github.com/cert-manager/cert-manager@v1.22.0": ["deploy/crds/cert-manager.io_certificates.yaml"],
 }
 
 # Kind: API version, scope and the type of its spec.

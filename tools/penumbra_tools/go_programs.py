@@ -13,7 +13,7 @@ from .common import ToolError, cache_dir, file_lock
 
 PROGRAMS = {
     "actionlint": "github.com/rhysd/actionlint/cmd/actionlint@v1.7.12",
-    "promtool": "github.com/prometheus/prometheus/cmd/promtool@v0.316.0",
+    "promtool": "github.com/prometheus/prometheus/cmd/promtool@v0.317.0",
 }
 NEEDS_GO = (1, 27)
 
@@ -33,7 +33,7 @@ def program(name: str) -> Path:
 
 
 def module(name_and_version: str) -> Path:
-    """The files of a Go module, such as `github.com/cert-manager/cert-manager@v1.21.0`."""
+    """The files of a Go module, such as `github.com/cert-manager/cert-manager@v1.22.0`."""
     told = json.loads(_go(["mod", "download", "-json", name_and_version], {}))
     return Path(told["Dir"])
 

@@ -10,7 +10,7 @@ from xml.sax.saxutils import escape
 
 from .common import ToolError, cache_dir, file_lock
 
-_DEPENDENCY_PLUGIN = "org.apache.maven.plugins:maven-dependency-plugin:3.8.1"
+_DEPENDENCY_PLUGIN = "org.apache.maven.plugins:maven-dependency-plugin:3.11.0"
 
 
 def fetch_jars(program: str, release: str, artifacts: list[str]) -> Path:

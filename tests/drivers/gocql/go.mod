@@ -8,6 +8,6 @@ require (
 )
 
 require (
-	github.com/golang/snappy v0.0.3 // indirect
-	github.com/pierrec/lz4/v4 v4.1.27 // indirect
+	github.com/golang/snappy v1.0.0 // indirect
+	github.com/pierrec/lz4/v4 v4.2.1 // indirect
 )
