@@ -20,18 +20,18 @@ constexpr Nanos kStopGrace = Seconds(2);
 /// Half of the listener's connections, so that probes get through.
 constexpr std::size_t kMostWaiting = 128;
 
-// A 503 that begins with one of these texts was not carried out. Earlier versions send no other mark, so the texts are
-// part of the protocol between proxies.
-constexpr const char* kNoLeader = "no proxy leads the fleet now";
-constexpr const char* kStopping = "penumbra is stopping";
+/// A 503 with `"executed": false`. The proxy that has relayed the request can send it to the next leader.
+http::Response turn_away(std::string message, std::string_view remedy = {}, boost::json::object members = {}) {
+    members["executed"] = false;
+    return http::error_response({Errc::unavailable, std::move(message)}, remedy, 0, std::move(members));
+}
 
 bool was_turned_away(const http::Response& response) {
     if (response.status != 503) return false;
     boost::system::error_code error;
     const auto body = boost::json::parse(response.body, error);
-    const auto* detail = body.find_pointer("/detail", error);
-    const auto* text = detail ? detail->if_string() : nullptr;
-    return text && (text->starts_with(kNoLeader) || text->starts_with(kStopping));
+    const auto* executed = body.find_pointer("/executed", error);
+    return executed && executed->is_bool() && !executed->get_bool();
 }
 
 http::Response redirect_to(const std::string& leader, const http::Request& request) {
@@ -51,7 +51,7 @@ struct RelayedCall {
 }  // namespace
 
 http::Response stopping_response() {
-    return http::error_response({Errc::unavailable, kStopping});
+    return turn_away("penumbra is stopping");
 }
 
 void Dispatcher::start(const TlsContextPtr& tls) {
@@ -171,10 +171,9 @@ Task<Result<http::Response>> Dispatcher::relay(http::Request request, std::strin
 
 http::Response Dispatcher::no_leader(const std::string& last_error) const {
     const auto fleet = options_.fleet->status();
-    auto message = fmt::format("{}: {}", kNoLeader, why_no_leader(fleet));
+    auto message = fmt::format("no proxy leads the fleet now: {}", why_no_leader(fleet));
     if (!last_error.empty()) message += fmt::format(" ({})", last_error);
-    return http::error_response({Errc::unavailable, std::move(message)}, "`penumbra fleet` shows the proxies and etcd",
-                                0, {{"fleet", fleet_json(fleet)}});
+    return turn_away(std::move(message), "`penumbra fleet` shows the proxies and etcd", {{"fleet", fleet_json(fleet)}});
 }
 
 }  // namespace penumbra::admin

@@ -59,8 +59,8 @@ struct AdminServer::State {
 
     http::Response fleet() const {
         if (options.fleet) return http::json_response(fleet_json(options.fleet->status()));
-        return http::json_response(
-            single_process_json(to_string(options.listen), to_string(server->local()), options.version));
+        return http::json_response(single_process_json(to_string(options.listen), to_string(server->local()),
+                                                       options.version, options.commit));
     }
 
     http::Response exposition(const proxy::Traffic& traffic) const {

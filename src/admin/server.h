@@ -28,6 +28,7 @@ struct AdminOptions {
 
     Guard guard;
     std::string version;
+    std::string commit;  ///< empty if the build does not know it
     Endpoint listen;  ///< where clients connect
     const metrics::Collectors* collectors = nullptr;
     proxy::DataPlane* data_plane = nullptr;

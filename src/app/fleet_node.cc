@@ -14,6 +14,7 @@
 #include "member/founding.h"
 #include "member/late_write_call.h"
 #include "member/lease_codec.h"
+#include "member/protocol_check.h"
 #include "upgrade/files/directory.h"
 
 namespace penumbra::app {
@@ -55,9 +56,7 @@ Result<std::unique_ptr<FleetNode>> FleetNode::open(const Settings& settings, con
     }
 
     TRY(place.fleet_directory, storage::StateDirectory::open(place.directory));
-    TRY(upgrade::upgrade_files(*place.fleet_directory, upgrade::Proxy::member));
     TRY(const auto self, member::member_id(*place.fleet_directory));
-    TRY(member::found_fleet_again(place, self));
     return std::make_unique<FleetNode>(tls, std::move(place), self, settings.worker());
 }
 
@@ -67,7 +66,14 @@ FleetNode::FleetNode(const TlsLegs& tls, control::StatePlace place, fleet::Membe
       self_(self),
       store_(*place_.etcd, is_worker ? std::filesystem::path() : place_.directory, self) {}
 
-Result<member::MembershipOptions> FleetNode::options(std::string version) const {
+Task<Status> FleetNode::enter(std::string version, bool is_worker, Deadline by, StopSignal* stop) {
+    // A proxy that is refused leaves its directory as it is, so the release before can still start on it.
+    AWAIT_OK(member::enter_protocol(*place_.etcd, std::move(version), is_worker, by, stop));
+    CO_TRY(upgrade::upgrade_files(*place_.fleet_directory, upgrade::Proxy::member));
+    co_return member::found_fleet_again(place_, self_);
+}
+
+Result<member::MembershipOptions> FleetNode::options(const Build& build) const {
     const auto& settings = with_->settings;
     const auto& shown = with_->context.options;
     const auto address = Endpoint::parse(settings.fleet_address(), shown.listen.port());
@@ -79,10 +85,9 @@ Result<member::MembershipOptions> FleetNode::options(std::string version) const 
         for (const auto& node : shown.ring->nodes()) options.seats.push_back(to_string(node.address));
     }
     options.address = {address.value(), admin_for_others(settings.admin(), address.value(), tls_.admin != nullptr),
-                       to_string(options.seats.empty() ? address.value() : shown.ring->self().address),
-                       std::move(version), shown.datacenter.empty() ? settings.source_datacenter() : shown.datacenter};
-    options.address.lease_protocol = member::kLeaseProtocol;
-    options.address.share_protocol = member::kShareProtocol;
+                       to_string(options.seats.empty() ? address.value() : shown.ring->self().address), build.version,
+                       shown.datacenter.empty() ? settings.source_datacenter() : shown.datacenter};
+    options.address.commit = build.commit;
     options.address.is_worker = settings.worker();
     options.address.host = host_name();
     options.tls = tls_.proxies;
@@ -91,7 +96,7 @@ Result<member::MembershipOptions> FleetNode::options(std::string version) const 
     return options;
 }
 
-Task<Status> FleetNode::join(Services services, journal::Journal* records, std::string version) {
+Task<Status> FleetNode::join(Services services, journal::Journal* records, Build build) {
     auto& context = with_.emplace(std::move(services)).context;
     backlog_.emplace(member::Backlog::Stores{*context.journal, *records, *context.range_orders, *context.follow_ups,
                                              *context.owed_schema});
@@ -101,7 +106,7 @@ Task<Status> FleetNode::join(Services services, journal::Journal* records, std::
                        "--worker: the journal in --data has pending writes. Start this process without --worker until "
                        "it has handed them to the leader");
     }
-    CO_TRY(auto of_member, options(std::move(version)));
+    CO_TRY(auto of_member, options(build));
     AWAIT_OK(context.owed_schema->load());
 
     const auto by = Deadline::in(Shard::here().clock(), with_->settings.start_timeout());
@@ -115,7 +120,6 @@ Task<Status> FleetNode::join(Services services, journal::Journal* records, std::
     member::MemberProcess process;
     process.follow = [this](std::shared_ptr<const fleet::Record> record) { return follow(std::move(record)); };
     process.pending = [this] { return pending(); };
-    process.pending_changed = &context.journal->changed();
     process.tables = [this] { return written_tables(); };
     process.called = [this](fleet::MemberId from, Bytes call) { return answer(from, std::move(call)); };
     process.collect_late_writes = [this] {
@@ -184,7 +188,7 @@ Task<Result<std::string>> FleetNode::answer(fleet::MemberId from, Bytes call) {
     } else if (const auto side = member::side_of_abandoned_write_call(call)) {
         const auto hold = watching_.try_hold();
         if (!hold) co_return fail(Errc::shutting_down, "a proxy is stopping");
-        AWAIT_OK(member::answer_abandoned_write_call(&with_->context, *side));
+        co_return co_await member::answer_abandoned_write_call(&with_->context, *side);
     } else {
         if (!receiver_ || !takes_journals_) co_return fail(Errc::unavailable, "this proxy does not run the workflow");
         AWAIT_OK(receiver_->receive(from, std::move(call)));
@@ -562,9 +566,7 @@ std::optional<std::pair<fleet::MemberId, member::Links::Peer>> FleetNode::succes
     auto candidates = membership_->member().successors();
     std::erase_if(candidates, [&](auto id) { return !peers.contains(id); });
     if (candidates.empty()) return std::nullopt;
-    const auto rank = [&](auto id) {
-        return std::pair(peers.at(id).protocol == fleet::Protocol::v1, peers.at(id).clusters_down.size());
-    };
+    const auto rank = [&](auto id) { return peers.at(id).clusters_down.size(); };
     return *peers.find(*std::ranges::min_element(candidates, {}, rank));
 }
 
@@ -574,8 +576,7 @@ Task<void> FleetNode::yield_if_cut_off() {
     auto down = clusters_down();
     std::erase_if(down, [this](auto side) { return state().clusters[static_cast<std::size_t>(side)].is_retired; });
     const auto next = down.empty() || !membership_->store_is_ok() ? std::nullopt : successor();
-    const bool is_better = next && next->second.protocol != fleet::Protocol::v1 &&
-                           std::ranges::includes(clusters_down(), next->second.clusters_down) &&
+    const bool is_better = next && std::ranges::includes(clusters_down(), next->second.clusters_down) &&
                            !std::ranges::includes(next->second.clusters_down, down);
     if (!is_better) well_placed_at_ = Shard::here().now();
     if (Shard::here().now() < well_placed_at_ + kYieldAfter) co_return;
@@ -607,10 +608,7 @@ Task<void> FleetNode::hand_over(Deadline by) {
         co_await membership_->changed().wait_until(soon(fleet::kLease), can_offer);
         const auto next = successor(began);
         if (!next) break;
-        if (next->second.protocol != fleet::Protocol::v1) co_await stop_workflow();
-        // Protocol 1 takes no journal over, so the replay has to empty it.
-        const std::function<bool()> is_drained = [&] { return !workflow_ || pending().empty(); };
-        co_await membership_->await_pending(is_drained, by);
+        co_await stop_workflow();
         co_await membership_->hand_over(next->first);
     }
     co_await stop_workflow();
@@ -618,7 +616,7 @@ Task<void> FleetNode::hand_over(Deadline by) {
 
 Task<void> FleetNode::return_share(Deadline by) {
     const auto& clock = Shard::here().clock();
-    // A leader that is lost, or of an earlier release, makes no call.
+    // A leader that is lost makes no call.
     while (!holder_->has_returned() && !by.passed(clock.now())) {
         const auto seen = holder_->reported().version();
         // A write stays open until the leader has its follow-up.
@@ -640,7 +638,7 @@ Task<void> FleetNode::leave(Deadline by) {
     co_await resume_paused();
     co_await membership_->end_slow_writes(by);
     co_await return_share(by);
-    // A leader of protocol 1, or none, takes no journal.
+    // No leader takes the journal if all proxies stop.
     sent_at_ = Shard::here().now();
     while (sender_->has_work() && !by.passed(Shard::here().clock().now()) &&
            Shard::here().now() < sent_at_ + (backlog_->is_empty() ? Seconds(1) : Seconds(5)))

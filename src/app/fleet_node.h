@@ -1,5 +1,6 @@
 #pragma once
 
+#include "app/process/process_metrics.h"
 #include "app/settings/tls_legs.h"
 #include "app/workflow.h"
 #include "control/model/router_builder.h"
@@ -21,11 +22,13 @@ class FleetNode {
                                                    control::StatePlace place);
     FleetNode(const TlsLegs& tls, control::StatePlace place, fleet::MemberId self, bool is_worker);
 
-    /// Required before all else. Fails if etcd is older than this proxy's disk.
+    /// Required before the directory is used. Fails if proxies of another protocol still run at `by`.
+    Task<Status> enter(std::string version, bool is_worker, Deadline by, StopSignal* stop);
+    /// Required before state() and join(). Fails if etcd is older than this proxy's disk.
     Task<Status> read_state() { return store_.refresh(); }
     const control::RoutingState& state() const { return *store_.view().state; }
     /// Returns when clients may come. `records` is the journal of sync::Coverage and sync::AtRiskLog.
-    Task<Status> join(Services services, journal::Journal* records, std::string version);
+    Task<Status> join(Services services, journal::Journal* records, Build build);
     /// Runs the workflow from now on whenever this proxy leads. `fatal`: it cannot start with these settings.
     void serve(admin::AdminServer& admin, admin::ApiOptions api, std::function<void(const Error&)> fatal);
     /// Hands the lead and the journal over. The proxy still serves meanwhile.
@@ -43,7 +46,7 @@ class FleetNode {
     void collect(metrics::MetricWriter& out) const;
 
   private:
-    Result<member::MembershipOptions> options(std::string version) const;
+    Result<member::MembershipOptions> options(const Build& build) const;
     void connect_shares();
     Task<void> return_share(Deadline by);
     Task<Status> follow(std::shared_ptr<const fleet::Record> record);
@@ -73,7 +76,7 @@ class FleetNode {
     Task<void> stop_commands();
     Task<void> stop_workflow();
     Task<void> resume_paused();
-    /// The member that reaches the most clusters. Those of protocol 2 come first.
+    /// The member that reaches the most clusters.
     std::optional<std::pair<fleet::MemberId, member::Links::Peer>> successor(SteadyTime replied_since = {}) const;
     Task<void> yield_if_cut_off();
     Task<void> hand_over(Deadline by);

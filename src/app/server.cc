@@ -100,6 +100,10 @@ Status Server::open_state() {
         store_.emplace(std::move(store));
         store_->when_lost([this](const Error& why) { control_.post([this, why] { end_without_state(why); }); });
     }
+    return ok();
+}
+
+Status Server::open_directory() {
     note_start();
     TRY(write_keeper_, WriteKeeper::open(store_ ? &store_->directory() : nullptr, shards_.size(), clock_));
     evidence_.recent_writes = &write_keeper_->writes();
@@ -353,7 +357,7 @@ Task<Status> Server::start_routing() {
                       default_phase_};
     services.write_keeper = write_keeper_.get();
     for (const auto& shard : background_) services.background.push_back(shard.get());
-    if (fleet_) return fleet_->join(std::move(services), failover_records_.get(), build_.version);
+    if (fleet_) return fleet_->join(std::move(services), failover_records_.get(), build_);
     workflow_ = std::make_unique<Workflow>(std::move(services), std::move(*store_), nullptr);
     store_.reset();
     return workflow_->start();
@@ -549,6 +553,7 @@ Result<Endpoint> Server::start_admin() {
     TRY(options.guard.access, admin_access(settings_));
     options.guard.names = settings_.admin_names();
     options.version = build_.version;
+    options.commit = build_.commit;
     options.listen = listening_;
     options.collectors = &collectors_;
     options.data_plane = proxy_.get();
@@ -556,6 +561,7 @@ Result<Endpoint> Server::start_admin() {
     if (fleet_) options.fleet = fleet_->admin_view();
     admin_ = std::make_unique<admin::AdminServer>(control_, std::move(options));
     admin::ApiOptions api{build_.version, listening_, control_.clock().now(), &settings_.registry};
+    api.commit = build_.commit;
     api.answers = [this](routing::Side side) { return recent_answers_->of(side); };
     if (fleet_) {
         fleet_->serve(*admin_, std::move(api), [this](const Error& why) { end_without_state(why); });
@@ -591,6 +597,11 @@ Task<Status> Server::start_replaying(StopSignal* stop) {
     CO_TRY(load_certificates());
     CO_TRY(check_memory(settings_, shards_.size(), machine_.memory));
     CO_TRY(open_state());
+    if (fleet_) {
+        const auto by = Deadline::in(control_.clock(), settings_.start_timeout());
+        AWAIT_OK(fleet_->enter(build_.version, settings_.worker(), by, stop));
+    }
+    CO_TRY(open_directory());
     if (fleet_) {
         AWAIT_OK(await_fleet(stop));
     }

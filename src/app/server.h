@@ -63,6 +63,7 @@ class Server {
 
   private:
     Status open_state();
+    Status open_directory();
     void end_without_state(const Error& why);
     /// Logs if the last process on the directory has not ended in order.
     void note_start();

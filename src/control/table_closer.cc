@@ -24,8 +24,8 @@ Task<Status> TableCloser::load() {
     for (const auto& closed : record.unready)
         unbuilt_[closed.rows == routing::ClosedTable::Rows::on_target ? 1 : 0].push_back(closed);
     if (!surroundings_.others) co_return ok();
-    // A leader announces the default scope while it has a change to apply. Without that the list may be stale, because
-    // a leader of an older release does not keep it. An unconfirmed DROP is not announced, and is harmless if stale.
+    // A leader announces the default scope while it has a change to apply. Without that the stored list is stale.
+    // An unconfirmed DROP is not announced, and is harmless if stale.
     if (!surroundings_.others->awaits_journal(routing::kDefaultScope)) {
         std::erase_if(record.pending_ddl, [&record](const schema::OwedSchemaChange& change) {
             if (change.is_unconfirmed_drop()) return false;

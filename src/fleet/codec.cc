@@ -1,5 +1,6 @@
 #include "fleet/codec.h"
 
+#include <array>
 #include <utility>
 
 #include <fmt/format.h>
@@ -11,7 +12,6 @@ namespace penumbra::fleet {
 namespace {
 
 constexpr std::uint8_t kForwarded = 1;
-constexpr std::uint8_t kVerified = 2;
 
 struct RecordLayout : WireLayout {
     static constexpr bool kRequiresOrder = true;
@@ -29,59 +29,48 @@ struct RecordLayout : WireLayout {
         std::uint8_t flags = 0;
         Epoch since;
         in(scope.phase, flags, since);
-        in.require(scope.phase <= routing::kPhases.back() && flags <= (kForwarded | kVerified),
+        in.require(scope.phase <= routing::kPhases.back() && flags <= kForwarded,
                    "the fleet record has a scope with an invalid phase ({}) or flags ({})",
                    std::to_underlying(scope.phase), flags);
-        if ((flags & kForwarded) != 0) scope.forwarded = since;
+        if (flags == kForwarded) scope.forwarded = since;
         in.require(scope.forwarded || !routing::is_shadowed(scope.phase),
                    "the fleet record has a shadowed scope that is not forwarded");
     }
+    static void fields(auto& wire, Is<Record> auto& record) {
+        std::uint32_t reserved = 0;  // NOLINT(misc-const-correctness): a reader fills it
+        wire(record.term, record.leader, record.write, record.epoch, record.members, record.removed, reserved);
+        wire.require(reserved == 0, "the fleet record has {} in a reserved field", reserved);
+        wire(record.scopes, record.needs_store, record.announced, record.generation, record.journals, record.history);
+    }
+    static void fields(auto& wire, Is<Beat> auto& beat) { wire(beat.term, beat.round, beat.echo, beat.written); }
+    static void fields(auto& wire, Is<Answer> auto& answer) { wire(answer.term, answer.round, answer.settled); }
+    static void fields(auto& /*wire*/, Is<Hello> auto& /*hello*/) {}
+    static void fields(auto& wire, Is<Relieve> auto& offer) {
+        wire(offer.term, offer.round, offer.pending, offer.is_calm);
+    }
 };
-
-void first_part(auto& wire, Is<Record> auto& record) {
-    std::map<Term, MemberId> of_protocol_1;  // NOLINT(misc-const-correctness): a reader fills it
-    wire(record.term, record.leader, record.write, record.epoch, record.members, record.removed, of_protocol_1,
-         record.scopes);
-}
-
-void second_part(auto& wire, Is<Record> auto& record) {
-    wire(record.needs_store, record.announced, record.generation, record.journals, record.history);
-}
 
 }  // namespace
 
-void encode(const Record& record, Writer& out, Protocol protocol) {
+void encode(const Record& record, Writer& out) {
     WireWriter<RecordLayout> wire(out.out());
-    first_part(wire, record);
-    if (protocol != Protocol::v1) second_part(wire, record);
+    wire(record);
 }
 
 Result<Record> decode_record(Reader& in) {
-    WireReader<RecordLayout> wire(in);
+    WireReader<RecordLayout> wire(in);  // NOLINT(misc-const-correctness): reading changes it
     Record record;
-    first_part(wire, record);
-    if (!in.done()) second_part(wire, record);
+    wire(record);
     TRY(wire.status());
     return record;
 }
 
-void encode(const Message& message, Revision known, Protocol protocol, Bytes& out) {
-    const bool is_v2 = protocol == Protocol::v2;
+void encode(const Message& message, Revision known, Bytes& out) {
     WireWriter<RecordLayout> wire(out);
-    wire(protocol, static_cast<std::uint8_t>(message.what.index()));
-    if (const auto* beat = std::get_if<Beat>(&message.what)) {
-        wire(beat->term, beat->round, beat->echo);
-        if (is_v2) wire(beat->written.value());
-    } else if (const auto* answer = std::get_if<Answer>(&message.what)) {
-        wire(answer->term, answer->round, answer->settled);
-    } else if (const auto* offer = std::get_if<Relieve>(&message.what)) {
-        wire(offer->term, offer->round);
-        if (is_v2) wire(offer->pending, offer->is_calm);
-    }
+    wire(static_cast<std::uint8_t>(message.what.index()));
+    std::visit(wire, message.what);
     if (message.stored.revision <= known) return wire(Revision(0));
-    wire(message.stored.revision);
-    first_part(wire, *message.stored.record);
-    if (is_v2) second_part(wire, *message.stored.record);
+    wire(message.stored.revision, *message.stored.record);
 }
 
 Result<Message> decode(BytesView bytes) {
@@ -89,36 +78,17 @@ Result<Message> decode(BytesView bytes) {
         return fail(Errc::malformed, fmt::format("a message of {} bytes from another proxy is too long", bytes.size()));
     }
     Reader in(bytes);
-    TRY(const auto version, in.u8());
-    const bool is_v2 = Protocol{version} == Protocol::v2;
-    if (!is_v2 && Protocol{version} != Protocol::v1) {
-        return fail(Errc::unsupported,
-                    fmt::format("another proxy uses fleet protocol version {}; this proxy supports 1 and 2", version));
-    }
-    Message message;
     TRY(const auto kind, in.u8());
-    WireReader<RecordLayout> wire(in);
-    if (kind == 0) {
-        auto& beat = message.what.emplace<Beat>();
-        wire(beat.term, beat.round, beat.echo);
-        if (is_v2) wire(beat.written.emplace());
-    } else if (kind == 1) {
-        auto& answer = message.what.emplace<Answer>();
-        wire(answer.term, answer.round, answer.settled);
-    } else if (kind == 2) {
-        message.what = Hello{};
-    } else if (kind == 3) {
-        auto& offer = message.what.emplace<Relieve>();
-        wire(offer.term, offer.round);
-        if (is_v2) wire(offer.pending, offer.is_calm);
-    } else {
+    const std::array<decltype(Message::what), 4> kinds{Beat{}, Answer{}, Hello{}, Relieve{}};
+    if (kind >= kinds.size())
         return fail(Errc::malformed, fmt::format("another proxy sent a message of unknown kind {}", kind));
-    }
+    Message message{{}, kinds.at(kind)};
+    WireReader<RecordLayout> wire(in);
+    std::visit(wire, message.what);
     wire(message.stored.revision);
     if (message.stored.revision != Revision(0)) {
         Record record;
-        first_part(wire, record);
-        if (is_v2) second_part(wire, record);
+        wire(record);
         message.stored.record = std::make_shared<const Record>(std::move(record));
     }
     TRY(wire.status());

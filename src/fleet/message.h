@@ -13,8 +13,8 @@ struct Beat {
     Term term;
     Round round;
     Round echo;  ///< the newest beat that I know you have answered; 0: none, or I have no lease
-    /// The scopes that I may be writing or have pending writes for. Protocol 1 does not say.
-    std::optional<Scopes> written = std::nullopt;
+    /// The scopes that I may be writing or have pending writes for.
+    Scopes written = {};
 };
 /// Member to leader: I do not take over before kSilence from now.
 struct Answer {

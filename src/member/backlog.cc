@@ -46,7 +46,6 @@ Result<schema::OwedSchemaChange> change_of(const BacklogItem& item) {
         TRY(const auto bytes, sync::read_run(in));
         TRY(*table, cql::Uuid::from_bytes(bytes));
     }
-    if (in.left() == 0) return change;  // of an earlier release
     TRY(change.creator, sync::read_text(in));
     return change;
 }
@@ -211,35 +210,6 @@ Task<Result<BacklogItems>> Backlog::read() {
     }
     auto loaded = co_await load(std::move(items));
     co_return loaded;
-}
-
-BacklogItems Backlog::for_earlier_release(const BacklogItems& items) const {
-    BacklogItems readable;
-    for (const auto& item : items) {
-        if (item.kind < Kind::late_write) {
-            readable.push_back(item);
-            continue;
-        }
-        const auto write = sync::decode_owed(item.payload);
-        const auto* statement = write ? std::get_if<sync::OwedStatement>(&write.value()) : nullptr;
-        const auto was_emptied = [&](const sync::OwedResync& rows) {
-            return stores_.schema_changes.was_emptied_since(rows.keyspace, rows.table, item.entry.appended_at);
-        };
-        const bool may_be_sent = statement == nullptr || !statement->for_both ||
-                                 (statement->acceptance && std::ranges::none_of(statement->rows, was_emptied));
-        if (may_be_sent) {
-            readable.push_back({item.kind, item.entry, sync::in_earlier_format(item.payload), item.reason});
-            continue;
-        }
-        for (auto rows : statement->rows) {
-            rows.first_read = cql::Consistency::all;  // The write may be on one replica.
-            Bytes resync;
-            sync::encode_owed_resync(rows, resync);
-            if (!statement->acceptance) readable.push_back({Kind::late_write, item.entry, resync});
-            readable.push_back({item.kind, item.entry, std::move(resync), item.reason});
-        }
-    }
-    return readable;
 }
 
 Task<void> Backlog::remove(const BacklogItems* items) {

@@ -16,7 +16,7 @@ namespace penumbra::member {
 struct BacklogItem {
     /// In the order in which they are handed over. An effect must not arrive before the record that covers it.
     enum class Kind : std::uint8_t { schema_change, record, late_write, rejected, pending };
-    /// A `late_write` is a follow-up. With this scope it is a schema::Removal instead, which earlier releases ignore.
+    /// A `late_write` is a follow-up. With this scope it is a schema::Removal instead.
     static constexpr std::uint32_t kRemovalScope = 0xFFFF'FFFE;
 
     Kind kind = Kind::pending;
@@ -63,8 +63,6 @@ class Backlog {
 
     /// The next items to hand over, about a megabyte. Leaves out what a request is still working on.
     Task<Result<BacklogItems>> read();
-    /// The same items for a leader that reads no heads, knows no removals, and sends every write as Penumbra's user.
-    BacklogItems for_earlier_release(const BacklogItems& items) const;
     /// For another receiver: the coverage records and the removals are read again.
     void rewind() {
         records_read_ = {};

@@ -15,7 +15,8 @@ Task<Status> call_member(Membership* membership, fleet::MemberId id, Deadline by
     while (membership->member().record().has(id)) {
         auto call = copy_of(bytes_of(kClosureCall));
         auto called = co_await membership->links().call(id, std::move(call));
-        if (called || by.passed(Shard::here().clock().now())) co_return called;
+        if (called) break;
+        if (by.passed(Shard::here().clock().now())) co_return fail(called.error());
         // A member that is down fails at once. Its return or its removal shows with a beat.
         co_await sleep(fleet::kBeat);
     }
@@ -35,7 +36,7 @@ Task<Status> await_closures(Membership* membership, StoreLink* store, std::vecto
     }
     if (!membership->member().is_leader()) co_return fail(Errc::unavailable, "another proxy leads the fleet");
     std::vector<Task<Status>> calls;
-    for (const auto id : membership->callable_followers()) calls.push_back(call_member(membership, id, by));
+    for (const auto id : membership->followers()) calls.push_back(call_member(membership, id, by));
     const auto results = co_await when_all(std::move(calls));
     for (const auto& result : results) {
         CO_TRY(result);

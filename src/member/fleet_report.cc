@@ -18,35 +18,29 @@ std::vector<FleetStatus::Proxy> proxies_of(Membership& membership, const StoreLi
     const bool knows_presence = store.status().state == FleetStatus::Etcd::State::ok;
     const auto& seats = membership.options().seats;
     std::map<std::string, FleetStatus::Proxy> by_seat;
-    std::size_t unseated = 0;
     for (const auto& [id, address] : store.view().addresses) {
         FleetStatus::Proxy proxy{fmt::format("{:08x}", id.value()), to_string(address.cql), address.admin,
                                  address.version, address.datacenter};
         proxy.host = address.host;
+        proxy.commit = address.commit;
         proxy.is_self = id == member.self();
         if (address.is_worker) continue;
         const bool leads = id == member.record().leader;
-        // Followers do not talk to each other, so they go by the leases in etcd. Protocol 1 has none.
+        // Followers do not talk to each other, so they go by the leases in etcd.
         const bool answers = proxy.is_self || (member.is_leader() ? peers.contains(id)
-                                               : leads ? membership.leader().has_value()
-                                                       : address.is_present || address.seat.empty() || !knows_presence);
+                                               : leads            ? membership.leader().has_value()
+                                                                  : address.is_present || !knows_presence);
         if (answers && member.record().has(id))
             proxy.role = leads && (!proxy.is_self || membership.standing()->leads()) ? leader : follower;
         if (proxy.is_self) proxy.clusters_down = own_down;
         if (peers.contains(id)) proxy.clusters_down = peers.at(id).clusters_down;
-        const auto seat = address.seat.empty() ? proxy.address : address.seat;
-        if (std::ranges::count(seats, seat) == 0) {
-            if (!member.record().has(id) && !proxy.is_self) continue;
-            unseated += address.seat.empty() ? 1 : 0;
-        }
+        const auto& seat = address.seat;
+        if (!std::ranges::contains(seats, seat) && !member.record().has(id) && !proxy.is_self) continue;
         // A proxy with a new disk replaces the member that had its seat.
         if (!by_seat.contains(seat) || proxy.is_self || (by_seat[seat].role == lost && !by_seat[seat].is_self))
             by_seat[seat] = std::move(proxy);
     }
-    // A member of protocol 1 does not name its seat, so any empty one may be its own.
-    for (const auto& seat : seats) {
-        if (unseated == 0) by_seat.try_emplace(seat, FleetStatus::Proxy{"", seat});
-    }
+    for (const auto& seat : seats) by_seat.try_emplace(seat, FleetStatus::Proxy{"", seat});
     std::vector<FleetStatus::Proxy> proxies;
     proxies.reserve(by_seat.size());
     for (auto& entry : by_seat) proxies.push_back(std::move(entry.second));

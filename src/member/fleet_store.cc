@@ -9,6 +9,7 @@
 #include "fleet/codec.h"
 #include "journal/crc32c.h"
 #include "sync/pending/payload.h"
+#include "upgrade/state/fleet_record.h"
 
 namespace penumbra::member {
 
@@ -24,6 +25,20 @@ std::string encoded(const fleet::Record& record) {
     Writer out(bytes);
     fleet::encode(record, out);
     return std::string(text_of(bytes));
+}
+
+/// The fleet's Release has the key of a proxy that cannot exist.
+constexpr std::string_view kReleaseKey = "proxies/0";
+
+fleet::Revision revision_of(const fleet::Record& record, const etcd::KeyValue& entry) {
+    return fleet::Revision(std::uint64_t{record.generation} << kGenerationShift |
+                           static_cast<std::uint64_t>(entry.revision));
+}
+
+Result<fleet::Record> decode_stored(BytesView stored) {
+    TRY(const auto bytes, upgrade::fleet_record(stored));
+    Reader in(bytes);
+    return fleet::decode_record(in);
 }
 
 fleet::MemberId member_of(const etcd::KeyValue& entry) {
@@ -50,8 +65,7 @@ Result<FleetCopy> decode_fleet_copy(std::string_view bytes) {
     TRY(const auto sum, in.u32());
     if (sum != journal::crc32c(bytes_of(bytes.substr(0, bytes.size() - sizeof sum))))
         return fail(Errc::corrupt, "the checksum is wrong");
-    Reader of_record(record);
-    TRY(copy.record, fleet::decode_record(of_record));
+    TRY(copy.record, decode_stored(record));
     return copy;
 }
 
@@ -71,10 +85,8 @@ Result<fleet::Stored> FleetStore::see(etcd::KeyValue entry) {
     if (entry.revision == 0) {
         stored_ = {};
     } else if (entry.revision != entry_.revision || entry.value != entry_.value) {
-        Reader in(bytes_of(entry.value));
-        TRY(auto record, fleet::decode_record(in));
-        stored_.revision = fleet::Revision(std::uint64_t{record.generation} << kGenerationShift |
-                                           static_cast<std::uint64_t>(entry.revision));
+        TRY(auto record, decode_stored(bytes_of(entry.value)));
+        stored_.revision = revision_of(record, entry);
         stored_.record = std::make_shared<const fleet::Record>(std::move(record));
     }
     entry_ = std::move(entry);
@@ -127,10 +139,10 @@ Status FleetStore::announce(fleet::MemberId self, const Address& address) {
                             {"seat", address.seat},
                             {"version", address.version},
                             {"datacenter", address.datacenter},
-                            {"lease_protocol", std::to_string(address.lease_protocol)},
+                            {"commit", address.commit},
                             {"worker", address.is_worker},
                             {"host", address.host},
-                            {"share_protocol", std::to_string(address.share_protocol)}};
+                            {"protocol", address.protocol}};
     TRY(client_.commit({.then = {etcd::Put{key(fmt::format("proxies/{}", self.value())), json::serialize(told),
                                            address.is_worker ? lease : 0},
                                  etcd::Put{key(fmt::format("present/{}", self.value())), "", lease}}}));
@@ -143,6 +155,7 @@ Result<Addresses> FleetStore::addresses() {
     TRY(const auto entries, client_.range(prefix));
     Addresses found;
     for (const auto& entry : entries) {
+        if (member_of(entry) == fleet::kNobody) continue;
         boost::system::error_code error;
         const auto told = json::parse(entry.value, error);
         const auto cql = etcd::text(told, "cql");
@@ -150,17 +163,40 @@ Result<Addresses> FleetStore::addresses() {
             return fail(Errc::corrupt, fmt::format("{}: the key {} does not have a valid Penumbra value",
                                                    to_string(options_), entry.key));
         TRY(const auto endpoint, Endpoint::parse(cql, 9042));
-        found.emplace(member_of(entry),
-                      Address{endpoint, etcd::text(told, "admin"), etcd::text(told, "seat"),
-                              etcd::text(told, "version"), etcd::text(told, "datacenter"),
-                              static_cast<int>(etcd::number(told, "lease_protocol")), etcd::flag(told, "worker"), false,
-                              etcd::text(told, "host"), static_cast<int>(etcd::number(told, "share_protocol"))});
+        const auto seat = etcd::text(told, "seat");
+        found.emplace(member_of(entry), Address{.cql = endpoint,
+                                                .admin = etcd::text(told, "admin"),
+                                                .seat = seat.empty() ? cql : seat,
+                                                .version = etcd::text(told, "version"),
+                                                .datacenter = etcd::text(told, "datacenter"),
+                                                .is_worker = etcd::flag(told, "worker"),
+                                                .host = etcd::text(told, "host"),
+                                                .commit = etcd::text(told, "commit"),
+                                                .protocol = static_cast<int>(etcd::number(told, "protocol"))});
     }
     TRY(const auto present, client_.range(key("present/")));
     for (const auto& entry : present) {
-        if (const auto one = found.find(member_of(entry)); one != found.end()) one->second.is_present = true;
+        const auto one = found.find(member_of(entry));
+        if (one == found.end()) continue;
+        one->second.is_present = true;
+        one->second.present_since = revision_of(*stored_.record, entry);
     }
     return found;
+}
+
+Result<Release> FleetStore::release() {
+    TRY(const auto entry, client_.get(key(kReleaseKey)));
+    boost::system::error_code error;
+    const auto told = json::parse(entry.value, error);
+    return Release{etcd::text(told, "version"), static_cast<int>(etcd::number(told, "protocol"))};
+}
+
+Status FleetStore::set_release(const Release& release) {
+    // Penumbra 0.1.0 compares no protocols. It exits at an invalid address, and prints it if it has no colon.
+    const auto refusal =
+        fmt::format("This fleet runs Penumbra {}, and refuses 0.1.0. {}", release.version, kUpgradeStep);
+    const json::object told{{"version", release.version}, {"protocol", release.protocol}, {"cql", refusal}};
+    return client_.put(key(kReleaseKey), json::serialize(told));
 }
 
 Result<std::string> FleetStore::secret() {

@@ -6,27 +6,38 @@
 
 #include "base/result.h"
 #include "etcd/client.h"
+#include "fleet/codec.h"
 #include "fleet/member.h"
 #include "runtime/endpoint.h"
 
 namespace penumbra::member {
 
 inline constexpr Seconds kPresenceTtl{5};
+/// The remedy for proxies of two protocols.
+inline constexpr std::string_view kUpgradeStep =
+    "Stop all proxies of the fleet, then start each one with the newer version on its own --data";
 
-/// What a proxy tells the others about itself. Protocol 1 has only the two addresses.
+/// What a proxy tells the others about itself.
 struct Address {
     Endpoint cql;
     std::string admin;      ///< HOST:PORT
     std::string seat = {};  ///< its entry of --proxies, or else `cql`; one running proxy has it at a time
     std::string version = {};
     std::string datacenter = {};
-    int lease_protocol = 0;   ///< see kLeaseProtocol
     bool is_worker = false;   ///< it only takes leases, and is no member
     bool is_present = false;  ///< it has renewed its etcd lease lately
     std::string host = {};
-    int share_protocol = 0;  ///< see kShareProtocol
+    std::string commit = {};
+    int protocol = fleet::kProtocol;
+    fleet::Revision present_since{0};  ///< comparable with the revision of the record that was read last
 };
 using Addresses = std::map<fleet::MemberId, Address>;
+
+/// What the proxies of a fleet run.
+struct Release {
+    std::string version;
+    int protocol = fleet::kProtocol;
+};
 
 struct StoreAnswer {
     fleet::Stored stored;
@@ -46,6 +57,7 @@ Result<FleetCopy> decode_fleet_copy(std::string_view bytes);
 ///
 ///     record             fleet::Record (fleet/codec.h); each change compares its revision
 ///     proxies/ID         Address; that of a worker ends with its lease
+///     proxies/0          Release
 ///     present/ID         exists while the proxy renews its lease
 ///     secret             what the proxies know each other by
 ///     copies/fleet/ID    FleetCopy, uploaded by a proxy that finds etcd older than its disk
@@ -68,6 +80,10 @@ class FleetStore {
     /// Call every second. Writes only if the lease is new.
     Status announce(fleet::MemberId self, const Address& address);
     Result<Addresses> addresses();
+    /// The protocol is 0 if no proxy has stored one.
+    Result<Release> release();
+    /// Keeps the proxies of all earlier protocols from starting.
+    Status set_release(const Release& release);
     /// The same for all; the first call creates it.
     Result<std::string> secret();
 

@@ -32,9 +32,7 @@ Result<FleetActivity> look_for_fleet(const etcd::Options& etcd) {
     if (stored.revision == fleet::Revision(0)) return FleetActivity::absent;
     TRY(const auto addresses, store.addresses());
     for (const auto& [id, address] : addresses) {
-        // A member of protocol 1 has neither a seat nor a lease.
-        const bool may_run = address.is_present || (address.seat.empty() && stored.record->has(id));
-        if (may_run && !address.is_worker) return FleetActivity::running;
+        if (address.is_present && !address.is_worker) return FleetActivity::running;
     }
     const auto state = control::RoutingReader(etcd).read();
     if (!state && state.error().code != Errc::conflict) return fail(state.error());

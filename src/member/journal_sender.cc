@@ -26,10 +26,7 @@ Task<Status> JournalSender::send() {
     AWAIT_VALUE(const auto items, backlog_.read());
     if (items.empty() && !backlog_.is_empty())
         co_return fail(Errc::unavailable, "a request is still writing to the journal");
-    const auto peers = membership_.links().peers();
-    const auto leader = peers.find(record->leader);
-    if (leader == peers.end()) co_return fail(Errc::unavailable, "the leader is unreachable");
-    const auto batch = leader->second.reads_heads ? encode(items) : encode(backlog_.for_earlier_release(items));
+    const auto batch = encode(items);
     for (std::size_t at = 0; at == 0 || at < batch.size(); at += kPartBytes) {
         Bytes part;
         Writer out(part);

@@ -8,7 +8,7 @@ namespace penumbra::member {
 
 Task<void> collect_late_writes(Membership* membership, sync::FollowUps* follow_ups) {
     const auto answers = co_await membership->call_followers(kLateWriteCall);
-    if (!std::ranges::all_of(answers, [](const Status& answer) { return answer.has_value(); }))
+    if (!std::ranges::all_of(answers, [](const auto& answer) { return answer.has_value(); }))
         follow_ups->expect_unshadowed();
 }
 

@@ -8,9 +8,6 @@
 /// The bytes of the messages about leased splits: each member of a struct in order, in network byte order.
 namespace penumbra::member {
 
-/// Increase it with every change of a message. A leader leases only to proxies that announce its own number.
-constexpr int kLeaseProtocol = 1;
-
 /// The payload of a Links::call().
 Bytes encode_lease_order(const sync::LeaseOrder& order);
 /// The call must begin with kLeaseCall.

@@ -28,7 +28,7 @@ std::vector<sync::LeaseTable::MemberId> LeaseLinks::members() const {
     const auto& own = membership_.options();
     std::vector<sync::LeaseTable::MemberId> found;
     for (const auto& [id, address] : membership_.addresses()) {
-        if (id != own.self && address.is_present && address.lease_protocol == kLeaseProtocol &&
+        if (id != own.self && address.is_present && address.protocol == fleet::kProtocol &&
             address.datacenter == own.address.datacenter)
             found.push_back(id.value());
     }

@@ -8,6 +8,7 @@
 #include "cql/protocol/requests.h"
 #include "cql/protocol/responses.h"
 #include "fleet/codec.h"
+#include "member/fleet_store.h"
 #include "proxy/forward/leader_link.h"
 #include "proxy/forward/standing.h"
 
@@ -39,7 +40,6 @@ struct Reply {
     std::string result;
 };
 
-/// A proxy of protocol 1 names no cluster, and so counts as one that reaches both.
 Result<Reply> decode_reply(const Result<Bytes>& bytes) {
     if (!bytes) return fail(bytes.error());
     TRY(const auto frame, cql::view_frame(bytes.value(), cql::Direction::response));
@@ -48,15 +48,12 @@ Result<Reply> decode_reply(const Result<Bytes>& bytes) {
     TRY(const auto options, cql::decode_supported(frame));
     Reply reply;
     for (const auto& [name, values] : options) {
-        reply.peer.reads_heads |= name == proxy::kPayloadHeadsOption;
         for (const auto value : values) {
             if (name == proxy::kClustersDownOption)
                 reply.peer.clusters_down.push_back(value == to_string(routing::Side::source) ? routing::Side::source
                                                                                              : routing::Side::target);
             if (name == proxy::kFleetResultOption) reply.result += value;
-            if (name != proxy::kFleetReplyOption) continue;
-            reply.peer.protocol = fleet::Protocol::v2;
-            reply.error = value;
+            if (name == proxy::kFleetReplyOption) reply.error = value;
         }
     }
     return reply;
@@ -76,6 +73,7 @@ Bytes Links::envelope() const {
     Writer out(body);
     out.u32(self_.value());
     out.i64(clock_());
+    out.u8(fleet::kProtocol);
     return body;
 }
 
@@ -86,6 +84,10 @@ Result<Links::Heard> Links::read(std::string_view body) const {
     Reader in(bytes_of(body.substr(secret_.size())));
     TRY(const auto from, in.u32());
     TRY(const auto clock, in.i64());
+    TRY(const auto protocol, in.u8());
+    if (protocol != fleet::kProtocol)
+        return fail(Errc::unsupported, fmt::format("the proxy {:08x} does not use fleet protocol {}. {}", from,
+                                                   fleet::kProtocol, kUpgradeStep));
     return Heard{fleet::MemberId(from), clock, in.rest()};
 }
 
@@ -120,14 +122,10 @@ Task<void> Links::deliver(Links* self, fleet::MemberId to) {
             }
             continue;  // what waited may be too old by now
         }
-        // The first message on a connection is one that every protocol has. Its reply tells the protocol.
-        fleet::Message message{{}, fleet::Hello{}};
-        if (link.peer) {
-            message = std::move(link.waiting.front().second);
-            link.waiting.pop_front();
-        }
+        const auto message = std::move(link.waiting.front().second);
+        link.waiting.pop_front();
         auto body = self->envelope();
-        fleet::encode(message, link.known, link.peer ? link.peer->protocol : fleet::Protocol::v1, body);
+        fleet::encode(message, link.known, body);
         auto frame = frame_of(body, {});
         const auto answered = co_await link.connection->call(std::move(frame), by);
         if (const auto reply = decode_reply(answered)) {
@@ -152,12 +150,9 @@ Task<Status> Links::connect(std::unique_ptr<cluster::Connection>* connection, En
     co_return ok();
 }
 
-Task<Status> Links::call(fleet::MemberId to, Bytes payload) {
+Task<Result<std::string>> Links::call(fleet::MemberId to, Bytes payload) {
     const auto hold = gate_.try_hold();
-    const auto known = peers();
-    if (!hold || !known.contains(to)) co_return fail(Errc::unavailable, "the other proxy is unreachable");
-    if (known.at(to).protocol == fleet::Protocol::v1)
-        co_return fail(Errc::unsupported, "the other proxy runs an older version");
+    if (!hold || !peers().contains(to)) co_return fail(Errc::unavailable, "the other proxy is unreachable");
     auto& link = links_.at(to);
     const auto is_free = [&link] { return !link.is_calling; };
     co_await link.call_ended.wait_until(Deadline::in(Shard::here().clock(), 4s), is_free, &stop_);
@@ -165,8 +160,7 @@ Task<Status> Links::call(fleet::MemberId to, Bytes payload) {
     auto done = co_await call_over(&link.for_calls, to, std::move(payload));
     link.is_calling = false;
     link.call_ended.notify();
-    CO_TRY(std::move(done));
-    co_return ok();
+    co_return done;
 }
 
 Links::Channel::~Channel() {
@@ -192,8 +186,7 @@ Task<Result<std::string>> Links::call_over(Channel* channel, fleet::MemberId to,
     auto decoded = decode_reply(answered);
     if (!decoded) connection->close(decoded.error());
     CO_TRY(auto reply, std::move(decoded));
-    if (reply.peer.protocol == fleet::Protocol::v1 || !reply.error.empty())
-        co_return fail(Errc::unavailable, reply.error);
+    if (!reply.error.empty()) co_return fail(Errc::unavailable, reply.error);
     co_return std::move(reply.result);
 }
 

@@ -21,6 +21,8 @@ namespace penumbra::member {
 /// forwarded (proxy::ProxyContext::on_message hears it there). Control shard.
 ///
 /// A message may be lost, and one that waited for a second is: the next one says more.
+///
+/// Each message and call begins with: the secret · u32 sender · i64 its clock · u8 fleet::kProtocol
 class Links {
   public:
     /// `secret`: by which the receiver knows that the sender is of the fleet. `tls`: null: in clear. `clock`: the wall
@@ -31,9 +33,9 @@ class Links {
     void set_secret(const std::string& secret) { secret_ = secret; }
     void set_address(fleet::MemberId member, const Endpoint& address);
     void send(fleet::MemberId to, const fleet::Message& message);
-    /// Returns when the receiver has carried it out. It has a connection of its own, so it delays no beat.
+    /// Returns the result when the receiver has carried it out. It has a connection of its own, so it delays no beat.
     /// It waits for other calls to that proxy, and fails with Errc::overloaded if they take seconds.
-    Task<Status> call(fleet::MemberId to, Bytes payload);
+    Task<Result<std::string>> call(fleet::MemberId to, Bytes payload);
     /// A connection for calls to one proxy, one call at a time.
     class Channel {
       public:
@@ -48,14 +50,12 @@ class Links {
         std::unique_ptr<cluster::Connection> connection_;
         bool is_closed_ = false;
     };
-    /// A call with a result, to a proxy that is known to understand it.
+    /// A call that waits for no other one.
     Task<Result<std::string>> call_over(Channel* channel, fleet::MemberId to, Bytes payload);
     Task<void> stop();
 
     struct Peer {
-        fleet::Protocol protocol = fleet::Protocol::v1;
         std::vector<routing::Side> clusters_down = {};
-        bool reads_heads = false;  ///< see proxy::kPayloadHeadsOption
     };
     /// The proxies that have replied within the last two seconds, and not before `since`.
     std::map<fleet::MemberId, Peer> peers(SteadyTime since = {}) const;
@@ -65,7 +65,7 @@ class Links {
         std::int64_t clock;  ///< of the sender when it sent this
         BytesView payload;   ///< a part of the body
     };
-    /// What came to this proxy. Errc::conflict: not of this fleet.
+    /// What came to this proxy. Errc::conflict: not of this fleet. Errc::unsupported: of another protocol.
     Result<Heard> read(std::string_view body) const;
 
   private:

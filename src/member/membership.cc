@@ -87,7 +87,7 @@ Error Membership::no_place() const {
 }
 
 void Membership::see_proxies() {
-    // A member of protocol 1 has no lease in etcd. It takes over, or renews by writes, within this many polls.
+    // A member that runs although its lease in etcd has ended takes over, or renews by writes, within this many polls.
     constexpr int kVacantPolls = 3;
     const auto& addresses = store_.view().addresses;
     addresses_changed_.notify();
@@ -130,32 +130,13 @@ Task<void> Membership::hand_over(MemberId successor) {
     told_ = part();
     auto told = proxy_.take_part(*told_);
     co_await std::move(told);
-    // Protocol 1 takes no journal over, and waits for no request of an earlier leader.
-    const auto takes_journal = [&] {
-        const auto peers = links_->peers();
-        return peers.contains(successor) && peers.at(successor).protocol != fleet::Protocol::v1;
-    };
     // The rest of the hold is for the journal entries of the writes that time out.
-    auto ending = proxy_.end_leased_requests(
-        moving_scopes(), takes_journal() ? proxy::SlowWrites::await : proxy::SlowWrites::time_out,
-        fleet::kLongestHold * 3 / 4, Deadline::in(control_.clock(), fleet::kLongestHold));
-    const auto drained = co_await std::move(ending);
-    const std::function<bool()> is_ready = [&] {
-        return !member_.is_handing_over() || takes_journal() ||
-               (member_.is_calm(lease_clock()) && process_.pending().empty());
-    };
-    co_await await_pending(is_ready, Deadline::never());
+    const auto drained =
+        co_await proxy_.end_leased_requests(moving_scopes(), proxy::SlowWrites::await, fleet::kLongestHold * 3 / 4,
+                                            Deadline::in(control_.clock(), fleet::kLongestHold));
     if (drained) member_.offer(held(), lease_clock());
     input_done();
     while (member_.is_handing_over()) co_await changed_.wait(Deadline::never());
-}
-
-Task<void> Membership::await_pending(std::function<bool()> holds, Deadline by) {
-    std::vector<const Notifier*> notifiers(1, &changed_);
-    if (process_.pending_changed != nullptr) notifiers.push_back(process_.pending_changed);
-    for (auto seen = Notifier::version_of(notifiers); !holds() && !by.passed(control_.clock().now());
-         seen = Notifier::version_of(notifiers))
-        co_await Notifier::wait_for_any(notifiers, seen, by);
 }
 
 Task<void> Membership::end_slow_writes(Deadline by) {
@@ -196,9 +177,7 @@ void Membership::hear(std::string body) {
         const auto heard = links_->read(body);
         auto decoded = heard ? fleet::decode(heard.value().payload) : Result<fleet::Message>(fail(heard.error()));
         if (!decoded) return log_.warn("ignoring an invalid fleet message", {kv("error", decoded.error().what)});
-        auto& stored = decoded.value().stored;
-        // A proxy of protocol 1 passes another leader's record on without its second part.
-        if (stored.record->history.empty() && stored.record->leader != heard.value().from) stored = {};
+        const auto& stored = decoded.value().stored;
         // Its sender has led on an older etcd.
         if (stored.revision > member_.stored().revision && !stored.record->descends_from(member_.record())) return;
         clocks_.heard(heard.value().from, Micros(heard.value().clock), control_.clock().now());
@@ -430,19 +409,15 @@ void Membership::carry_out(const fleet::Hold& hold) {
     if (found->second.is_quiet) member_.quiet(hold.scope, lease_clock());
 }
 
-std::vector<fleet::MemberId> Membership::callable_followers() const {
-    std::vector<fleet::MemberId> followers;
-    for (const auto id : member_.record().members) {
-        const auto address = addresses().find(id);
-        const bool is_older = address != addresses().end() && address->second.lease_protocol == 0;
-        if (id != member_.record().leader && !is_older) followers.push_back(id);
-    }
-    return followers;
+std::set<MemberId> Membership::followers() const {
+    auto ids = member_.record().members;
+    ids.erase(member_.record().leader);
+    return ids;
 }
 
-Task<std::vector<Status>> Membership::call_followers(std::string_view call) {
-    std::vector<Task<Status>> calls;
-    for (const auto id : callable_followers()) calls.push_back(links_->call(id, copy_of(bytes_of(call))));
+Task<std::vector<Result<std::string>>> Membership::call_followers(std::string_view call) {
+    std::vector<Task<Result<std::string>>> calls;
+    for (const auto id : followers()) calls.push_back(links_->call(id, copy_of(bytes_of(call))));
     return when_all(std::move(calls));
 }
 

@@ -41,8 +41,6 @@ struct MemberProcess {
     std::function<fleet::Scopes()> tables = [] { return fleet::Scopes(); };
     /// See collect_late_writes().
     std::function<Task<void>()> collect_late_writes;
-    /// Notified when `pending` may have fewer scopes. May be null.
-    const Notifier* pending_changed = nullptr;
 };
 
 /// This proxy in its fleet: carries out what fleet::Member decides. Lives on the control shard.
@@ -63,8 +61,6 @@ class Membership final : public control::Others {
     void decline_lead();
     /// Offers the lead to that member, once. No client sees an error.
     Task<void> hand_over(fleet::MemberId successor);
-    /// Waits until `holds` is true, which may depend on the member and on MemberProcess::pending.
-    Task<void> await_pending(std::function<bool()> holds, Deadline by);
     /// For a process that stops: waits for the writes that have outlived a handover, and times out the slowest.
     Task<void> end_slow_writes(Deadline by);
     /// Ends the term in order. Requires a stopped proxy.
@@ -92,10 +88,9 @@ class Membership final : public control::Others {
     /// From start() on.
     Links& links() { return *links_; }
     const Addresses& addresses() const { return store_.view().addresses; }
-    /// Without members of earlier releases, which answer no call of a leader.
-    std::vector<fleet::MemberId> callable_followers() const;
-    /// Calls all of those at once.
-    Task<std::vector<Status>> call_followers(std::string_view call);
+    std::set<fleet::MemberId> followers() const;
+    /// Calls all followers at once.
+    Task<std::vector<Result<std::string>>> call_followers(std::string_view call);
     const std::shared_ptr<proxy::Standing>& standing() const { return standing_; }
     const MembershipOptions& options() const { return options_; }
     bool has_given_up() const { return gave_up_; }

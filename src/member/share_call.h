@@ -14,9 +14,6 @@
 /// The messages by which a leader lets followers serve shadowed migrations.
 namespace penumbra::member {
 
-/// In Address::share_protocol. An earlier release has 0.
-constexpr int kShareProtocol = 1;
-
 /// Leader to follower, every kBeat and whenever the leader waits for something.
 struct ShareCall {
     fleet::Term term{0};

@@ -56,17 +56,11 @@ Task<void> ShareGiver::run() {
     }
 }
 
-bool ShareGiver::knows_shares(MemberId member) const {
-    const auto address = membership_.addresses().find(member);
-    return address == membership_.addresses().end() || address->second.share_protocol >= kShareProtocol;
-}
-
 void ShareGiver::follow_record() {
     const auto& member = membership_.member();
     const auto& record = member.record();
     const auto term = member.is_leader() ? record.term : fleet::Term(0);
-    auto followers = member.is_leader() ? record.members : std::set<MemberId>();
-    std::erase_if(followers, [&](MemberId id) { return id == member.self() || !knows_shares(id); });
+    const auto followers = member.is_leader() ? membership_.followers() : std::set<MemberId>();
     const auto now = lease_clock();
     const bool is_new_term = term != table_.term();
     if (is_new_term) {
@@ -127,12 +121,10 @@ void ShareGiver::find_guessed_tables() {
 ShareTable::Facts ShareGiver::facts(MemberId follower) const {
     const auto& member = membership_.member();
     const auto& members = member.record().members;
-    // A leader of an earlier release would not wait for the shares to end.
-    const auto is_recent = [this](MemberId id) { return membership_.addresses().contains(id) && knows_shares(id); };
     ShareTable::Facts made;
     // A follower may not know yet which rows are closed.
     made.may_grant = membership_.leads() && workflow_.is_running() && members.contains(follower) &&
-                     std::ranges::all_of(members, is_recent) && proxy_.router()->closures().empty();
+                     proxy_.router()->closures().empty();
     made.may_write = !has_pending_default_ttl(*context_.owed_schema);
     made.is_announced = [this, &member](ScopeId id) { return member.may_write(id) && !guessed_tables_.contains(id); };
     made.highest_floor = highest_floor();
@@ -158,7 +150,7 @@ Task<void> ShareGiver::serve(MemberId follower, fleet::Term term) {
     const auto goes_on = [&] { return !stop_.requested() && table_.term() == term; };
     const std::array<const Notifier*, 2> news{&wake_, &membership_.changed()};
     for (SteadyTime counted_at; goes_on();) {
-        const bool is_member = membership_.member().record().has(follower) && knows_shares(follower);
+        const bool is_member = membership_.member().record().has(follower);
         if (!is_member && table_.remove(follower, lease_clock())) break;
         const auto woken = wake_.version();
         const Deadline next = Deadline::in(clock, fleet::kBeat);

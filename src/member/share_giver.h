@@ -40,7 +40,6 @@ class ShareGiver final : public proxy::Followers {
     Task<void> run();
     /// Follows the term and the members of the record.
     void follow_record();
-    bool knows_shares(fleet::MemberId member) const;
     Task<void> doubt_losses();
     Task<void> serve(fleet::MemberId follower, fleet::Term term);
     Task<Result<ShareReport>> call(fleet::MemberId follower, Links::Channel* channel, std::optional<Nanos> slow_after);

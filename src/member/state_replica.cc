@@ -72,10 +72,7 @@ Result<StateReplica::View> StateReplica::refresh(const fleet::Stored& known, con
 
 Result<bool> StateReplica::read_state(const fleet::Record& record) {
     TRY(auto state, reader_.read());
-    // A leader of protocol 1 writes no history. It lowers the epoch by one when it rolls a write back.
-    const bool is_rollback =
-        record.term != fleet::Term(0) && record.history.empty() && state->epoch.value() + 1 >= state_->epoch.value();
-    if (record.generation == state_generation_ && control::is_older(*state, *state_) && !is_rollback) return false;
+    if (record.generation == state_generation_ && control::is_older(*state, *state_)) return false;
     state_ = std::move(state);
     state_generation_ = record.generation;
     return true;

@@ -35,10 +35,7 @@ Task<Status> UsageSender::send() {
     if (!membership_.leader()) co_return ok();
     const auto current = membership_.member().stored().record;
     if (std::exchange(term_, current->term) != current->term) sent_version_ = 0;
-    const auto peers = membership_.links().peers();
-    const auto leader = peers.find(current->leader);
-    // A leader of protocol 1 has no such gates.
-    if (leader == peers.end() || leader->second.protocol == fleet::Protocol::v1) co_return ok();
+    if (!membership_.links().peers().contains(current->leader)) co_return ok();
     const auto surplus = usage_.surplus(Shard::here().now());
     const auto record = usage_.changes_after(sent_version_);
     const auto messages = control::usage_messages(record, Shard::here().clock());

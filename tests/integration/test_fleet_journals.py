@@ -140,7 +140,7 @@ def test_rejected_writes_and_pending_schema_changes_are_handed_over(fleet: Fleet
 
     fleet.restore("target")
     eventually(lambda: fleet.leader().migration("schema")["owed"] == len(before), "only the rejected write is left")
-    fleet.leader().cli("set-aside", "retry")
+    fleet.leader().cli("rejected", "retry")
     fleet.leader().process.settled()
     found = rows(target, f"SELECT long, added FROM {table} WHERE {key}")
     assert [(len(long or ""), added) for long, added in found] == [(70_000, None), (0, 1)]

@@ -21,7 +21,7 @@ def offline(*arguments: str) -> subprocess.CompletedProcess[str]:
 
 
 def set_aside(process: Penumbra) -> list[dict]:
-    return process.cli("set-aside", "list", "-o", "json")["set_aside"]
+    return process.cli("rejected", "list", "-o", "json")["set_aside"]
 
 
 @pytest.fixture
@@ -49,7 +49,7 @@ def test_retry_after_the_table_was_made(without_table: Penumbra, both, keyspace)
         assert "t" in one["reason"] and one["written_at"].startswith("20")
     # The CQL that it would have been, with its own write time; an order to read the row back where the shadow had
     # refused the text before it was owed.
-    script = process.cli("set-aside", "export")
+    script = process.cli("rejected", "export")
     assert script.count("-- entry") == 3
     for part in script.split("-- entry")[1:]:
         assert f"a resync of {keyspace}.t k=" in part or "USING TIMESTAMP" in part
@@ -60,7 +60,7 @@ def test_retry_after_the_table_was_made(without_table: Penumbra, both, keyspace)
     assert "penumbra_journal_set_aside 3" in (metrics if isinstance(metrics, str) else metrics.decode())
 
     target.execute("CREATE TABLE t (k int PRIMARY KEY, v text)", timeout=60)
-    report = process.cli("set-aside", "retry", "-o", "json")
+    report = process.cli("rejected", "retry", "-o", "json")
     assert len(report["done"]) == 3 and not report["failed"]
     process.settled()
     assert set_aside(process) == []
@@ -91,9 +91,9 @@ def test_survives_kill_9_resync_and_drop(without_table: Penumbra, both, keyspace
     target.execute("CREATE TABLE t (k int PRIMARY KEY, v text)", timeout=60)
     first, second, third = (entry for entry, _ in before)
     with pytest.raises(CommandFailed):
-        process.cli("set-aside", "drop", "--entry", str(third), "--confirm", "acme")
-    process.cli("set-aside", "drop", "--entry", str(third), "--confirm", "all migrations", "--reason", "a test")
-    report = process.cli("set-aside", "resync", "--entry", str(first), "--entry", str(second), "-o", "json")
+        process.cli("rejected", "drop", "--entry", str(third), "--confirm", "acme")
+    process.cli("rejected", "drop", "--entry", str(third), "--confirm", "all migrations", "--reason", "a test")
+    report = process.cli("rejected", "resync", "--entry", str(first), "--entry", str(second), "-o", "json")
     assert report["done"] == [first, second] and report["left"] == 0
     process.settled()
     assert rows_of(target, keyspace) == [row for row in rows_of(source, keyspace) if row[0] != 3]
@@ -104,7 +104,7 @@ def test_survives_kill_9_resync_and_drop(without_table: Penumbra, both, keyspace
 def test_replay_without_serving(without_table: Penumbra, both, keyspace) -> None:
     process, (source, target) = without_table, both
     target.execute("CREATE TABLE t (k int PRIMARY KEY, v text)", timeout=60)
-    process.cli("set-aside", "retry")
+    process.cli("rejected", "retry")
     process.kill9()
     ran = subprocess.run([str(support.binary()), "journal", "replay", *process.serve_flags()], capture_output=True,
                          text=True, timeout=120)

@@ -11,7 +11,7 @@ import { PAGE_SIZE } from "./components/migration_list.js";
 import { POLL_MS, useLoad, useUnchangedFor } from "./lib/hooks.js";
 import { links, queryOf, type Route, useRoute } from "./lib/route.js";
 import { CheckPage } from "./pages/check.js";
-import { LoginPage, NoLeaderPage, OlderLeaderPage } from "./pages/closed.js";
+import { LoginPage, NoLeaderPage } from "./pages/closed.js";
 import { MigrationPage } from "./pages/migration.js";
 import { OverviewPage } from "./pages/overview.js";
 import { RolloutPage, RolloutsPage } from "./pages/rollouts.js";
@@ -97,7 +97,6 @@ export function App() {
   function content(): ComponentChild {
     if (isLocked) return <LoginPage isRefused={isCurrent} onToken={reload} />;
     if (refusal?.problem.fleet) return <NoLeaderPage message={refusal.message} fleet={refusal.problem.fleet} />;
-    if (refusal?.status === 404 && query.rollout === undefined) return <OlderLeaderPage />;
     return <>
       {refusal && <ErrorBox error={refusal} />}
       {failure && <ErrorBox error={failure} />}

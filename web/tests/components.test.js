@@ -170,7 +170,7 @@ test("the fleet panel shows proxies, journals, remedies and etcd", () => {
   assert.equal(rendered(FleetSection, { fleet: null }).textContent, "");
   const section = rendered(FleetSection, { fleet: troubledFleet });
   assert.deepEqual(rowsOf(section), [
-    ["10.0.0.1:9042", "leader", "0.1.0", "dc1", "10.0.0.1:8080", "–"],
+    ["10.0.0.1:9042", "leader", "0.2.0 (8aa4295)", "dc1", "10.0.0.1:8080", "–"],
     ["10.0.0.2:9042", "lost", "–", "–", "–", "–"],
     ["10.0.0.2:9042", "6", "missing", "a, b, c, d, e and 2 more"]]);
   assert.deepEqual(textsOf(section, "p"),

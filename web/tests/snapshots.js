@@ -24,7 +24,7 @@ export const verifyClean = { state: "clean", rows: 1200, differences: 0, finishe
 
 const cluster = { name: "Test Cluster", state: "up", release_version: "4.1.9", scylla_version: null, nodes: 1, nodes_up: 1, down: [], latency: { p50_ms: 0.6, p99_ms: 2.2 } };
 export const status = (more = {}) => ({
-  version: "0.1.0", uptime_seconds: 12, listen: "127.0.0.9:9042", default_phase: "source_only", rest_served: true,
+  version: "0.2.0", commit: "8aa4295", uptime_seconds: 12, listen: "127.0.0.9:9042", default_phase: "source_only", rest_served: true,
   clusters: { source: cluster, target: { ...cluster, latency: null } }, clients: { connections: 3 },
   requests: { total: 1000, errors: 0 }, journal: { owed: 0, oldest_owed_seconds: 0, set_aside: 0 }, ...more,
 });
@@ -43,8 +43,8 @@ export const overview = (migrations, more = {}) => ({
 export const troubledFleet = {
   term: 7, leader: "10.0.0.1:9042", etcd: { state: "ok", address: "etcd:2379", error: null, bytes: 3 * 2 ** 20 },
   proxies: [
-    { address: "10.0.0.1:9042", admin: "10.0.0.1:8080", version: "0.1.0", datacenter: "dc1", role: "leader", clusters_down: [] },
-    { address: "10.0.0.2:9042", admin: null, version: null, datacenter: null, role: "lost", clusters_down: [] }],
+    { address: "10.0.0.1:9042", admin: "10.0.0.1:8080", version: "0.2.0", commit: "8aa4295", datacenter: "dc1", role: "leader", clusters_down: [] },
+    { address: "10.0.0.2:9042", admin: null, version: null, commit: null, datacenter: null, role: "lost", clusters_down: [] }],
   journals: [{ proxy: "10.0.0.2:9042", term: 6, state: "missing", migrations: [..."abcdefg"] }],
   problems: [{ summary: "the journal of 10.0.0.2:9042 is missing", remedy: "start that proxy on its own disk" }],
 };

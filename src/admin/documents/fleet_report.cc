@@ -82,7 +82,7 @@ json::object proxy_json(const FleetStatus::Proxy& proxy) {
             {"host", text_or_null(proxy.host)},       {"admin", text_or_null(proxy.admin)},
             {"version", text_or_null(proxy.version)}, {"datacenter", text_or_null(proxy.datacenter)},
             {"role", enum_name(proxy.role)},          {"self", proxy.is_self},
-            {"clusters_down", std::move(down)}};
+            {"commit", text_or_null(proxy.commit)},   {"clusters_down", std::move(down)}};
 }
 
 }  // namespace
@@ -112,7 +112,7 @@ json::object fleet_json(const FleetStatus& fleet) {
             {"problems", problems_of(fleet)}};
 }
 
-json::object single_process_json(std::string address, std::string admin, std::string version) {
+json::object single_process_json(std::string address, std::string admin, std::string version, std::string commit) {
     FleetStatus alone;
     alone.proxies.push_back({.id = {},
                              .address = std::move(address),
@@ -120,7 +120,8 @@ json::object single_process_json(std::string address, std::string admin, std::st
                              .version = std::move(version),
                              .role = ProxyRole::leader,
                              .is_self = true,
-                             .host = host_name()});
+                             .host = host_name(),
+                             .commit = std::move(commit)});
     auto out = fleet_json(alone);
     out["etcd"] = nullptr;
     return out;

@@ -219,6 +219,7 @@ Task<json::object> Api::status_without_migrations() {
     const auto owed = surroundings.owed.total();
     json::object out;
     out["version"] = options_.version;
+    out["commit"] = text_or_null(options_.commit);
     out["uptime_seconds"] = std::chrono::duration<double>(clock.now() - options_.started).count();
     out["listen"] = to_string(options_.listen);
     out["tenant_column"] = coordinator_.options().tenant_column.name();

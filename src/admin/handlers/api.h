@@ -46,6 +46,7 @@ struct ApiOptions {
     std::function<metrics::HistogramSnapshot(routing::Side)> answers = {};
     /// What became of a migration's reads that both clusters were asked.
     std::function<std::optional<proxy::ReadReport>(routing::ScopeId)> reads = {};
+    std::string commit = {};  ///< empty if the build does not know it
 };
 
 /// src/admin/openapi.json: requests to answers, without sockets. Lives on the control shard.

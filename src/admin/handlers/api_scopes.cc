@@ -68,14 +68,6 @@ json::object to_json(const control::HealthMonitor& health, const control::Draft&
     return out;
 }
 
-/// Releases that know neither a rest nor tenant rules report no version either.
-std::string older_proxy_in(const control::FleetStatus& fleet) {
-    for (const auto& proxy : fleet.proxies) {
-        if (proxy.role == control::FleetStatus::Proxy::Role::follower && proxy.version.empty()) return proxy.address;
-    }
-    return {};
-}
-
 }  // namespace
 
 Task<Result<http::Response>> Api::create(Call call) {
@@ -87,7 +79,6 @@ Task<Result<http::Response>> Api::create(Call call) {
     CO_TRY(order.scope.is_rest, members.boolean("rest"));
     CO_TRY(order.follows_cleanup, members.boolean("after_cleanup"));
     CO_TRY(members.finish());
-    if (fleet_) order.older_proxy = older_proxy_in(fleet_());
     order.name = std::move(*name);
     order.by = call.by;
     order.purpose = said.purpose.value_or(control::Purpose::move);

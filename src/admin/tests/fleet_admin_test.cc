@@ -176,6 +176,7 @@ TEST_F(FleetAdminTest, SaysWhyNoLeaderCame) {
     start(Millis(20));
     const auto refusal = document("/v1/status", 503);
     EXPECT_EQ(refusal.at("detail"), "no proxy leads the fleet now: etcd e:2379: connection refused");
+    EXPECT_EQ(refusal.at("executed"), false);
     EXPECT_EQ(refusal.at("fleet").at("term"), 7);
 }
 
@@ -224,7 +225,7 @@ TEST_F(FleetAdminTest, DetachWaitsForRequestsInTheApi) {
 TEST_F(FleetAdminTest, RepeatsACommandThatWasNotCarriedOut) {
     start();
     OtherProxy stopping(stopping_response());
-    OtherProxy follower(http::error_response({Errc::unavailable, "no proxy leads the fleet now"}));
+    OtherProxy follower(http::error_response({Errc::unavailable, "in any words"}, "", 0, {{"executed", false}}));
     frozen_.kill();
     elect(frozen_.address);
     const auto command = send_and_hold("POST");

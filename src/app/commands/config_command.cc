@@ -38,7 +38,8 @@ constexpr const char* kHelp =
     "    penumbra config reference                      print every setting as Markdown\n"
     "    penumbra config schema                         print every setting as JSON Schema\n\n"
     "No cluster is contacted, except by `check --replaces ADMIN[,ADMIN]...`. It also fails if a restart with FILE\n"
-    "would end the service of the proxies at these admin addresses. The first one stays if the fleet shrinks.\n\n"
+    "would end the service of the proxies at these admin addresses. The first one stays if the fleet shrinks.\n"
+    "It fails for a fleet of another protocol, unless `--restarts-all` says that all proxies stop first.\n\n"
     "Exit status: 0 valid; 1 errors, each as FILE:LINE:COLUMN; 2 wrong usage.\n";
 
 /// FILE [--flag VALUE]... as the flags of `penumbra serve`.
@@ -74,6 +75,7 @@ std::vector<std::string> take_replaced(std::vector<std::string>& words) {
 
 int check(std::vector<std::string> words, const cli::Surroundings& around, std::ostream& out, std::ostream& err) {
     const auto admins = take_replaced(words);
+    const auto restart = std::erase(words, "--restarts-all") > 0 ? Restart::all : Restart::rolling;
     if (words.empty()) {
         err << "penumbra config check: FILE is required\n";
         return 2;
@@ -83,7 +85,7 @@ int check(std::vector<std::string> words, const cli::Surroundings& around, std::
     if (right) right = check_settings(settings);
     if (right && !admins.empty()) {
         Log::set_level(LogLevel::error);  // the log would repeat a cluster's failure at every retry
-        const auto compared = check_replacement(settings, admins, around);
+        const auto compared = check_replacement(settings, admins, restart, around);
         if (!compared) right = fail(compared.error());
         if (compared && !compared.value()) out << "no proxy responds, so the clusters were not checked\n";
     }

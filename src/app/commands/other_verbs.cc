@@ -59,6 +59,7 @@ std::vector<cli::OtherVerb> other_verbs(const cli::Surroundings& around, VerbHan
     init_flags.push_back({{"--overwrite"}, "", {}, "Replace existing files."});
     auto check_flags = flags;
     check_flags.push_back({{"--replaces"}, "ADMIN,...", {}, "Fail if a restart would end these proxies' service."});
+    check_flags.push_back({{"--restarts-all"}, "", {}, "All these proxies stop first, so the protocol may change."});
     return {
         {"init",
          "read both clusters and write a settings file",

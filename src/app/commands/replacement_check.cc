@@ -11,23 +11,18 @@
 #include "control/store/routing_state.h"
 #include "http/client.h"
 #include "member/founding.h"
+#include "member/protocol_check.h"
 
 namespace penumbra::app {
 
 namespace {
 
-/// What a running proxy reports. `status` and `settings` are null while its fleet has no leader. `fleet` is null
-/// for the first releases, which lack that route.
+/// What a running proxy reports. `status` and `settings` are null while its fleet has no leader.
 struct Running {
     bool is_first = false;
     boost::json::value fleet = {}, status = {}, settings = {};
 
-    bool is_fleet() const {
-        if (!fleet.is_null()) return cli::find(fleet, "etcd/state") != nullptr;
-        return std::ranges::any_of(cli::list(settings, "settings"), [](const auto& one) {
-            return cli::text(one, "name") == "fleet-address" && !cli::text_or_empty(one, "value").empty();
-        });
-    }
+    bool is_fleet() const { return cli::find(fleet, "etcd/state") != nullptr; }
     /// The API does not show secrets.
     bool has_other(const config::AnySetting& setting) const {
         return !setting.secret() && std::ranges::any_of(cli::list(settings, "settings"), [&](const auto& one) {
@@ -38,7 +33,7 @@ struct Running {
 };
 
 Result<std::optional<Running>> ask_running(const std::vector<std::string>& admins, const cli::Surroundings& around) {
-    constexpr unsigned kNoSuchRoute = 404, kNotServing = 503;
+    constexpr unsigned kNotServing = 503;
     for (const auto& admin : admins) {
         TRY(auto address, cli::AdminAddress::parse(admin));
         TRY(address.tls, cli::tls_of(address, {}, around.admin_tls));
@@ -51,7 +46,7 @@ Result<std::optional<Running>> ask_running(const std::vector<std::string>& admin
         const bool is_away = fleet ? fleet.value().status == kNotServing
                                    : http::is_unreachable(fleet.error()) || fleet.error().code == Errc::timeout;
         if (is_away) continue;
-        if (body(fleet).is_null() && !(fleet && fleet.value().status == kNoSuchRoute))
+        if (body(fleet).is_null())
             return fail(Errc::conflict,
                         fmt::format("the proxy at {} cannot be asked: {}", admin,
                                     fleet ? cli::text(fleet.value().document, "error/message") : fleet.error().what));
@@ -85,10 +80,13 @@ Status check_cluster(const Settings& settings, const Running& running, routing::
                             survey.topology->cluster_name, to_string(survey.topology->contact)));
 }
 
-Status check_etcd(const Settings& settings, const Running& running) {
+Status check_etcd(const Settings& settings, const Running& running, const std::string& version, Restart restart) {
     if (!etcd::is_etcd(settings.state())) return ok();
     TRY(const auto legs, TlsLegs::load(settings));
     TRY(const auto options, etcd_options(settings.state(), settings.state_access, legs.state));
+    // The restart of a fleet's only proxy is one of all.
+    const std::size_t replaced_at_once = settings.proxies().size() > 1 ? 0 : 1;
+    TRY(member::check_protocol(options, version, restart == Restart::all ? SIZE_MAX : replaced_at_once));
     const auto stored = control::RoutingReader(options).read();
     // A conflict is a state that has moved away, or is incomplete.
     if (!stored && stored.error().code != Errc::conflict) return fail(stored.error().in("--state"));
@@ -113,8 +111,6 @@ Status check_smaller_fleet(const Settings& settings, const Running& running) {
     const auto refuse = [](std::string_view why) -> Status {
         return fail(Errc::conflict, fmt::format("the fleet cannot shrink while {}; see `penumbra fleet`", why));
     };
-    if (running.fleet.is_null())
-        return fail(Errc::conflict, "upgrade the fleet before it shrinks, because its release hands no journal over");
     const auto self = std::ranges::find_if(proxies, [](const auto& one) { return cli::truth(one, "self"); });
     if (!running.is_first || self == proxies.end() || cli::text(*self, "role") == "lost")
         return refuse("its first proxy is down");
@@ -152,10 +148,10 @@ Status check_advertised(const Settings& settings) {
 
 }  // namespace
 
-Result<bool> check_replacement(const Settings& settings, const std::vector<std::string>& admins,
+Result<bool> check_replacement(const Settings& settings, const std::vector<std::string>& admins, Restart restart,
                                const cli::Surroundings& around) {
     TRY(const auto running, ask_running(admins, around));
-    TRY(check_etcd(settings, running.value_or(Running())));
+    TRY(check_etcd(settings, running.value_or(Running()), around.version, restart));
     if (!running) return false;
     TRY(check_smaller_fleet(settings, *running));
     if (running->status.is_null() || running->settings.is_null())

@@ -333,7 +333,6 @@ class Parser {
             if (!known) {
                 known = app_.add_subcommand(group, group_summary(group));
                 known->require_subcommand(1);
-                if (group == "rejected") known->alias("set-aside");  // its name of before
                 declare_common(*known);
             }
             at = known;

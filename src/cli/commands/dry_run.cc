@@ -36,7 +36,8 @@ Exit preview(Session& session, Request request) {
 Exit preview_from(Session& session, const boost::json::value& document, std::string_view member,
                   const std::string& if_allowed) {
     const auto* refusal = find(document, member);
-    if (!refusal) return session.refuse("unsupported", "this server is too old for this dry run", "");
+    if (!refusal)
+        return session.unreachable({Errc::malformed, "the response lacks " + std::string(member)}, Method::get);
     return tell_preview(session, refusal->is_null(), refusal->is_null() ? if_allowed : text(*refusal, ""));
 }
 

@@ -75,10 +75,6 @@ class RolloutRun {
             request["would_create"] = json::array(new_names_.begin(), new_names_.end());
         auto created = self_.send_patiently({Method::post, "/v1/rollouts", std::move(request)});
         if (!created) return self_.unreachable(created.error(), Method::post);
-        if (text(created.value().document, "error/message") == "there is no POST /v1/rollouts") {
-            return self_.refuse("unsupported", "this server is too old for rollouts",
-                                "Upgrade the leader, or use its own `penumbra run`.");
-        }
         if (created.value().refused()) return self_.refused(created.value());
         plan_ = rollout_ = created.value().document;
         const auto id = count(plan_, "id");
@@ -331,7 +327,7 @@ class RolloutRun {
                 self_.err() << fmt::format(
                     "penumbra: warning: the copy found no row of {}. Check its tenants' spelling\n",
                     text(*job, "migration"));
-                // The suggestion is optional, and an older server has none.
+                // The suggestion is optional.
                 const auto unmatched =
                     self_.client().send({Method::get, migration_path(text(*job, "migration")) + "/unmatched-tenants"});
                 if (unmatched) self_.err() << render_unmatched(unmatched.value().document);

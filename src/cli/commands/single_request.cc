@@ -78,8 +78,11 @@ Handler orders_rejected(const char* done) {
 }
 
 Exit run_check(Session& session) {
-    return run_get(session, "/v1/check", session.command().format == Format::html ? render_check_page : render_check,
-                   [](const json::value& it) { return !truth(it, "can_begin"); });
+    const auto render = [&session](const json::value& it) {
+        return session.command().format == Format::html ? render_check_page(it, session.around().version)
+                                                        : render_check(it);
+    };
+    return run_get(session, "/v1/check", render, [](const json::value& it) { return !truth(it, "can_begin"); });
 }
 
 Exit run_schema_copy(Session& session) {

@@ -171,8 +171,7 @@ const VerbRow kVerbs[] = {
      "  penumbra journal status -o json | jq .oldest_owed_seconds"},
     {Verb::set_aside_list, Topic::rejected, Takes::each_or_server, shows("/v1{migration}/set-aside", render_set_aside),
      "rejected list", "[NAME]", "List the writes that a cluster rejected, with the reason",
-     "Rejected writes are kept until you retry, resync or drop them, and close the gate nothing_set_aside.\n"
-     "`penumbra set-aside` is an alias of `penumbra rejected`.\n\n"
+     "Rejected writes are kept until you retry, resync or drop them, and close the gate nothing_set_aside.\n\n"
      "Examples:\n"
      "  penumbra rejected list\n"
      "  penumbra rejected list acme -o json | jq '.set_aside[].reason'"},

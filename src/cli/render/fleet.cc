@@ -1,6 +1,7 @@
 #include "cli/render/fleet.h"
 
 #include <algorithm>
+#include <map>
 
 #include <fmt/format.h>
 
@@ -24,8 +25,8 @@ std::string first_names(const json::array& names) {
 std::string proxy_table(const json::value& fleet, const Terminal& terminal) {
     Table table({{"PROXY"}, {"ROLE"}, {"VERSION"}, {"DATACENTER"}, {"ADMIN"}, {"HOST"}, {"CANNOT REACH"}});
     for (const auto& proxy : list(fleet, "proxies")) {
-        table.add({text(proxy, "address") + (truth(proxy, "self") ? " *" : ""), text(proxy, "role"),
-                   text(proxy, "version"), text(proxy, "datacenter"), text(proxy, "admin"), text(proxy, "host"),
+        table.add({text(proxy, "address") + (truth(proxy, "self") ? " *" : ""), text(proxy, "role"), build_of(proxy),
+                   text(proxy, "datacenter"), text(proxy, "admin"), text(proxy, "host"),
                    first_names(list(proxy, "clusters_down"))});
         if (terminal.colours && text(proxy, "role") == "lost") table.make_last_red(1);
     }
@@ -45,6 +46,24 @@ std::string journal_table(const json::value& fleet) {
 }
 
 }  // namespace
+
+std::string build_of(const json::value& process) {
+    const auto commit = text_or_empty(process, "commit");
+    return text(process, "version") + (commit.empty() ? "" : " (" + commit + ")");
+}
+
+std::string builds_in(const json::value& fleet) {
+    std::map<std::string, std::string> addresses;
+    for (const auto& proxy : list(fleet, "proxies")) {
+        if (text_or_empty(proxy, "version").empty()) continue;
+        auto& listed = addresses[build_of(proxy)];
+        listed += (listed.empty() ? "" : ", ") + text(proxy, "address");
+    }
+    std::string out;
+    for (const auto& [build, listed] : addresses)
+        out += fmt::format("{}{} on {}", out.empty() ? "" : "; ", build, listed);
+    return out;
+}
 
 std::string render_fleet(const json::value& fleet, const Terminal& terminal) {
     if (!find(fleet, "etcd/state")) return "This process is not part of a fleet.\n\n" + proxy_table(fleet, terminal);

@@ -9,7 +9,7 @@
 #include "cli/text/table.h"
 
 /// Formats the `health` member of a migration. The server computes it; the CLI has no rules of its own.
-/// An older server sends no such member, which shows as dashes.
+/// A missing member shows as dashes.
 namespace penumbra::cli {
 
 /// In display order.

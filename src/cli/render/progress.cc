@@ -21,7 +21,6 @@ std::string title(const json::value& job) {
     return fmt::format("{} {}", text(job, "kind"), text(job, "migration"));
 }
 
-/// Older servers have no `share`, and always an estimate.
 bool lacks_estimate(const json::value& job) {
     const auto* share = find(job, "progress/share");
     return share && share->is_null();

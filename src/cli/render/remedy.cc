@@ -39,8 +39,6 @@ std::string remedy_of(const boost::json::value& refusal, const Command& command)
 
     const auto code = text(refusal, "error/code");
     if (find(refusal, "fleet")) return "`penumbra fleet` shows the proxies and etcd, also without a leader.\n";
-    if (code == "not_found" && command.verb == Verb::fleet)
-        return "This proxy is too old for `penumbra fleet`. Name an upgraded one with --admin.\n";
     if (code == "not_found") {
         return command.verb == Verb::tenant_show ? "`penumbra tenant list` shows the tenants that a migration names.\n"
                                                  : "`penumbra migration list` shows all migrations.\n";

@@ -196,7 +196,7 @@ std::string render_status(const json::value& status, const Terminal& terminal) {
     for (const auto& alarm : alarms_of(status)) out += (terminal.colours ? red(alarm) : alarm) + "\n";
     for (const auto& line : serving_of(status)) out += line + "\n";
     if (!out.empty()) out += "\n";
-    out += fmt::format("Penumbra {}, up {}, clients at {}\n\n", text(status, "version"),
+    out += fmt::format("Penumbra {}, up {}, clients at {}\n\n", build_of(status),
                        duration(number(status, "uptime_seconds")), text(status, "listen"));
     std::string down;
     Table clusters({{"CLUSTER"}, {"NAME"}, {"VERSION"}, {"NODES UP", Align::right}, {""}});
@@ -239,6 +239,8 @@ std::string render_status(const json::value& status, const Terminal& terminal) {
     numbers.add({"all others", fmt::format("{} (tenants by column {})",
                                            rest.empty() ? text(status, "default_phase") : "in the migration " + rest,
                                            text(status, "tenant_column"))});
+    if (const auto builds = builds_in(member_or_null(status, "fleet")); !builds.empty())
+        numbers.add({"proxies", builds});
     out += numbers.str() + "\n";
     const auto& migrations = list(status, "migrations");
     if (migrations.empty()) return out + "No migrations yet: penumbra migration create NAME --tenant T\n";

@@ -43,9 +43,8 @@ std::string render_set_aside_script(const boost::json::value& document);
 std::string render_set_aside_report(const boost::json::value& document, std::string_view done);
 /// The answer to `penumbra check`.
 std::string render_check(const boost::json::value& document);
-std::string check_summary(const boost::json::value& document);
 /// The same as one HTML file that needs nothing else, to keep or to send.
-std::string render_check_page(const boost::json::value& document);
+std::string render_check_page(const boost::json::value& document, std::string_view version);
 /// Which tables a migration moves or would move: the answer to `create --dry-run` and `edit`.
 std::string render_draft(const boost::json::value& draft);
 /// What a job that has ended did and found.

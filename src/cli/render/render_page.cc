@@ -16,8 +16,8 @@ constexpr std::string_view kStyle =
 
 }  // namespace
 
-std::string render_check_page(const boost::json::value& document) {
-    const auto verdict = check_summary(document);
+std::string render_check_page(const boost::json::value& document, std::string_view version) {
+    const auto verdict = escape_html(text(document, "summary"));
     auto page = fmt::format(
         "<!doctype html>\n<html lang=\"en\">\n<meta charset=\"utf-8\">\n"
         "<meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n"
@@ -29,7 +29,7 @@ std::string render_check_page(const boost::json::value& document) {
         page += fmt::format("<tr><td>{}<td class=\"{}\">{}<td>{}\n", escape_html(text(one, "check")), said, said,
                             escape_html(text(one, "detail")));
     }
-    return page + "</table>\n</html>\n";
+    return page + fmt::format("</table>\n<p>Made by penumbra {}.\n</html>\n", escape_html(version));
 }
 
 }  // namespace penumbra::cli

@@ -11,14 +11,8 @@ std::string render_check(const boost::json::value& document) {
     Table table({{"CHECK"}, {"VERDICT"}, {"DETAIL"}});
     for (const auto& one : list(document, "checks"))
         table.add({text(one, "check"), text(one, "verdict"), text(one, "detail")});
-    return fmt::format("{}\n{}{}.\n", table.str(), check_summary(document),
+    return fmt::format("{}\n{}{}.\n", table.str(), text(document, "summary"),
                        truth(document, "can_begin") ? "" : ", then check again");
-}
-
-std::string check_summary(const boost::json::value& document) {
-    if (find(document, "summary")) return text(document, "summary");
-    // An older server has none.
-    return truth(document, "can_begin") ? "A migration can begin" : "Fix the problems first";
 }
 
 std::string render_draft(const boost::json::value& draft) {
@@ -65,10 +59,8 @@ std::string render_unmatched(const boost::json::value& document) {
 std::string render_created(const boost::json::value& migration) {
     std::string out;
     std::uint64_t unnamed = 0;
-    // Older servers send only the shared tables.
-    const bool has_all = find(migration, "leaves") != nullptr;
-    for (const auto& one : list(migration, has_all ? "leaves" : "shared_tables")) {
-        if (has_all && !truth(one, "named")) {
+    for (const auto& one : list(migration, "leaves")) {
+        if (!truth(one, "named")) {
             ++unnamed;
         } else {
             out += fmt::format("{} is not part of this migration: {}\n", text(one, "table"), text(one, "why"));

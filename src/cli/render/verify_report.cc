@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include "cli/render/fleet.h"
 #include "cli/render/standing.h"
 #include "cli/text/json_view.h"
 #include "cli/text/table.h"
@@ -100,7 +101,8 @@ HtmlRows summary_rows(const json::value& report) {
                   {"Verdict", text(report, "verdict")},
                   {"Job", fmt::format("{}, {}", text(report, "job"), text(report, "state"))},
                   {"Time", fmt::format("{} to {}", text(report, "started_at"), text(report, "finished_at"))},
-                  {"Build", "penumbra " + text(report, "build")},
+                  {"Build", "penumbra " + build_of(json::object{{"version", member_or_null(report, "build")},
+                                                                {"commit", member_or_null(report, "commit")}})},
                   {"Phase", text(report, "scope/phase")},
                   {"Tenants", joined_values(report, "scope/tenants", "all")},
                   {"Tables", joined_texts(report, "scope/tables/allow", "all")},
@@ -112,6 +114,7 @@ HtmlRows summary_rows(const json::value& report) {
                   {"Differences", number("result/differences")},
                   {"Repaired", number("result/repaired")},
                   {"Unreadable", number("result/unread")}};
+    if (const auto builds = builds_in(report); !builds.empty()) rows.push_back({"Proxies", builds});
     if (const auto error = text(report, "error"); error != "-") rows.push_back({"Error", error});
     return rows;
 }
@@ -122,10 +125,16 @@ json::object verify_report(const json::value& job, const json::value& migration,
     json::object report{{"verdict", verdict_of(job)},
                         {"job", member_or_null(job, "id")},
                         {"build", member_or_null(status, "version")},
+                        {"commit", member_or_null(status, "commit")},
                         {"read", member_or_null(job, "progress/read")}};
     for (const auto* name :
          {"migration", "state", "error", "repair", "started_at", "finished_at", "sample_percent", "result", "tables"})
         report[name] = member_or_null(job, name);
+    auto& proxies = report["proxies"].emplace_array();
+    for (const auto& proxy : list(status, "fleet/proxies")) {
+        auto& shown = proxies.emplace_back(json::object()).get_object();
+        for (const auto* name : {"address", "version", "commit"}) shown[name] = member_or_null(proxy, name);
+    }
     auto& scope = report["scope"].emplace_object();
     for (const auto* name : {"tenants", "tables", "phase"}) scope[name] = member_or_null(migration, name);
     scope["tenant_column"] = member_or_null(status, "tenant_column");

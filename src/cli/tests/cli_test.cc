@@ -129,21 +129,21 @@ TEST(Cli, SetAsideIsListedAndExported) {
               "ENTRY  MIGRATION  FOR     WRITTEN AT               WHAT       WHERE             REASON\n"
               "   17  acme       target  2026-11-22 17:00:00 UTC  statement  shop.orders id=1  server: unconfigured "
               "table orders\n");
-    EXPECT_EQ(run_at(server, {"set-aside", "export", "acme"}).out,
+    EXPECT_EQ(run_at(server, {"rejected", "export", "acme"}).out,
               "-- entry 17, for the target, written at 2026-11-22 17:00:00 UTC: server: unconfigured table orders\n"
               "INSERT INTO shop.orders (id) VALUES (1) USING TIMESTAMP 5;\n");
     EXPECT_THAT(lines_of(server), ElementsAre("GET /v1/set-aside", "GET /v1/migrations/acme/set-aside"));
     FakeServer nothing(always(R"({"total": 0, "set_aside": []})"));
-    EXPECT_EQ(run_at(nothing, {"set-aside", "list"}).out, "No write was rejected.\n");
+    EXPECT_EQ(run_at(nothing, {"rejected", "list"}).out, "No write was rejected.\n");
     FakeServer steering(always(
         R"({"total": 1, "set_aside": [{"entry": 1, "kind": "statement", "cql": "INSERT INTO t (a) VALUES ('\u001b[2J');\n"}]})"));
-    EXPECT_THAT(run_at(steering, {"set-aside", "export"}).out, HasSubstr("-- INSERT INTO t (a) VALUES ('\\x1b[2J');"));
+    EXPECT_THAT(run_at(steering, {"rejected", "export"}).out, HasSubstr("-- INSERT INTO t (a) VALUES ('\\x1b[2J');"));
 }
 
 TEST(Cli, SetAsideOrdersSayWhatTheyDid) {
     FakeServer server(always(
         R"({"done": [17], "failed": [{"entry": 18, "error": "no rejected write has this number"}], "left": 2})"));
-    const auto ran = run_at(server, {"set-aside", "retry", "acme", "--entry", "17", "--entry", "18"});
+    const auto ran = run_at(server, {"rejected", "retry", "acme", "--entry", "17", "--entry", "18"});
     EXPECT_EQ(ran.exit, Exit::refused) << "not all of it was done";
     EXPECT_EQ(ran.out, "1 write retried; 2 still rejected\n  entry 18: no rejected write has this number\n");
     ASSERT_EQ(server.asked().size(), 1u);
@@ -153,10 +153,10 @@ TEST(Cli, SetAsideOrdersSayWhatTheyDid) {
 
 TEST(Cli, DroppingIsSaidTwice) {
     FakeServer server(always(R"({"done": [17], "failed": [], "left": 0})"));
-    EXPECT_THAT(run_at(server, {"set-aside", "drop", "acme"}).err, HasSubstr("give --entry ID or --all"));
-    EXPECT_THAT(run_at(server, {"set-aside", "drop", "acme", "--all"}).err, HasSubstr("--confirm NAME is missing"));
+    EXPECT_THAT(run_at(server, {"rejected", "drop", "acme"}).err, HasSubstr("give --entry ID or --all"));
+    EXPECT_THAT(run_at(server, {"rejected", "drop", "acme", "--all"}).err, HasSubstr("--confirm NAME is missing"));
     EXPECT_THAT(lines_of(server), IsEmpty());
-    const auto ran = run_at(server, {"set-aside", "drop", "acme", "--all", "--confirm", "acme", "--reason", "why"});
+    const auto ran = run_at(server, {"rejected", "drop", "acme", "--all", "--confirm", "acme", "--reason", "why"});
     EXPECT_EQ(ran.exit, Exit::done);
     EXPECT_EQ(ran.out, "1 write dropped; none is rejected now\n");
     EXPECT_EQ(server.asked()[0].body, R"({"reason":"why","all":true,"confirm":"acme"})");

@@ -55,7 +55,7 @@ TopLine headline(const TopData& data) {
         return {fmt::format("NO RESPONSE for {}, retrying: {}", duration(data.silent_for), data.trouble),
                 Tone::trouble};
     }
-    auto line = fmt::format("Penumbra {} at {}, up {}", text(data.status, "version"), data.address,
+    auto line = fmt::format("Penumbra {} at {}, up {}", build_of(data.status), data.address,
                             duration(number(data.status, "uptime_seconds")));
     if (data.silence_ended) {
         line += fmt::format("; reachable again after {}", duration(*data.silence_ended));

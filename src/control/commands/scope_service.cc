@@ -126,11 +126,6 @@ Task<Result<Migration>> ScopeService::prepare(NewMigration order, const Migratio
             known = ok();
     }
     CO_TRY(std::move(known));
-    if (!order.older_proxy.empty() && (order.scope.is_rest || !options_.tenant_column.rules().empty())) {
-        co_return fail(
-            Errc::conflict,
-            fmt::format("the proxy {} does not support --rest or --tenant-rules; upgrade it first", order.older_proxy));
-    }
     Migration fresh;
     fresh.name = std::move(order.name);
     fresh.scope = std::move(order.scope);

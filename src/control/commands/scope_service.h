@@ -21,7 +21,6 @@ struct NewMigration {
     routing::Scope scope;
     std::string by = {};           ///< as in ChangeOrder
     bool follows_cleanup = false;  ///< another Penumbra has cleaned these rows up on the target
-    std::string older_proxy = {};  ///< a member of the fleet that knows neither a rest nor tenant rules
     Purpose purpose = Purpose::move;
 };
 

@@ -18,12 +18,13 @@ struct FleetStatus {
         std::string id;  ///< empty for a proxy that has never joined
         std::string address;
         std::string admin = {};
-        std::string version = {};  ///< empty if the proxy does not report it
+        std::string version = {};  ///< empty for a proxy that has never joined
         std::string datacenter = {};
         Role role = Role::lost;
         bool is_self = false;
         std::vector<routing::Side> clusters_down = {};
-        std::string host = {};  ///< the name of its machine or pod, if the proxy reports it
+        std::string host = {};    ///< the name of its machine or pod
+        std::string commit = {};  ///< that it was built from; empty if the build does not know it
     };
     /// The journal of a former leader that the present leader does not have.
     struct Journal {

@@ -32,7 +32,7 @@ Message message_of(decltype(Message::what) what) {
 
 Bytes encoded(const Message& message, Revision known = Revision(0)) {
     Bytes out;
-    encode(message, known, Protocol::v2, out);
+    encode(message, known, out);
     return out;
 }
 
@@ -59,7 +59,7 @@ TEST(Codec, EveryMessageComesBackAsItWas) {
 
 TEST(Codec, ARecordThatTheOtherSideHasIsLeftOut) {
     const auto bytes = encoded(message_of(Beat{Term(7), Round(3), Round(2), Scopes{ScopeId(4)}}), Revision(12));
-    EXPECT_EQ(bytes.size(), 2 + 3 * 8 + 8 + 8);
+    EXPECT_EQ(bytes.size(), 1 + 3 * 8 + 8 + 8);
     const auto message = decode(bytes);
     ASSERT_TRUE(message);
     EXPECT_EQ(message.value().stored.revision, Revision(0));  // older than any, so a member learns nothing from it
@@ -76,15 +76,6 @@ TEST(Codec, AMessageThatEndsEarlyOrLateIsRefused) {
     const auto message = decode(bytes);
     ASSERT_FALSE(message);
     EXPECT_EQ(message.error().what, "1 extra bytes after a message from another proxy");
-}
-
-TEST(Codec, AnotherVersionIsNamed) {
-    auto bytes = encoded(message_of(Hello{}));
-    bytes[0] = 3;
-    const auto message = decode(bytes);
-    ASSERT_FALSE(message);
-    EXPECT_EQ(message.error().code, Errc::unsupported);
-    EXPECT_EQ(message.error().what, "another proxy uses fleet protocol version 3; this proxy supports 1 and 2");
 }
 
 TEST(Codec, WhatNoMemberWouldWriteIsRefused) {
@@ -135,15 +126,6 @@ TEST(Codec, ChangedBytesAreRefusedOrHaveOneForm) {
         EXPECT_EQ(*again.value().stored.record, *message.value().stored.record);
     }
     EXPECT_GT(read, 1000);
-}
-
-TEST(Codec, Protocol1HasNoAnnouncementAndNoSecondPart) {
-    Bytes bytes;
-    encode(message_of(Beat{Term(7), Round(3), Round(2), Scopes{}}), Revision(0), Protocol::v1, bytes);
-    EXPECT_EQ(bytes.size(), 34 + 28 + 12 + 8 + 4 + 4 + 4 * 14);
-    const auto message = decode(bytes).value();
-    EXPECT_EQ(std::get<Beat>(message.what).written, std::nullopt);
-    EXPECT_EQ(message.stored.record->scopes, full_record().scopes);
 }
 
 }  // namespace

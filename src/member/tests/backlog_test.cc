@@ -2,7 +2,6 @@
 
 #include <gtest/gtest.h>
 
-#include "cluster/raw_reply.h"
 #include "proxy/tests/support/world.h"
 #include "storage/tests/temp_directory.h"
 #include "sync/tests/accepted.h"
@@ -30,12 +29,6 @@ class BacklogTest : public ::testing::Test {
         sync::encode_owed_statement(sync::testing::kAccepted, "", {}, {{"app", "rows", Bytes(4, 7)}}, Bytes(16, 0),
                                     item.payload);
         if (kind == BacklogItem::Kind::rejected) item.reason = "too large";
-        return item;
-    }
-    static BacklogItem unconfirmed_at(std::int64_t at, std::optional<sync::Acceptance> acceptance) {
-        BacklogItem item{BacklogItem::Kind::pending, {{}, kTarget, kScope.value(), at}};
-        sync::encode_owed_statement(acceptance, "", {}, {{"app", "rows", Bytes(4, 7)}}, Bytes(16, 0), item.payload,
-                                    sync::AddsToLists::no, sync::ForBoth::yes);
         return item;
     }
     static BacklogItem with_head(BacklogItem item) {
@@ -103,46 +96,6 @@ TEST_F(BacklogTest, ARetriedWriteStaysOne) {
         EXPECT_EQ(item.kind, BacklogItem::Kind::pending);
         EXPECT_EQ(item.entry.is_retried, item.entry.appended_at == 50);
     }
-}
-
-TEST_F(BacklogTest, AnEarlierReleaseGetsTheDefaultTtlInTheStatement) {
-    const auto write_of = [](std::string_view text) {
-        BacklogItem item{BacklogItem::Kind::pending, {{}, kTarget, kScope.value(), 100}};
-        sync::encode_owed_statement(sync::testing::kAccepted, "", {}, {{"app", "rows", Bytes(4, 7)}},
-                                    cluster::text_request(cql::ProtocolVersion::v4, text), item.payload);
-        return item;
-    };
-    EXPECT_EQ(encode(backlog_.for_earlier_release({with_head(write_of("INSERT INTO app.rows (id) VALUES (1)"))})),
-              encode(BacklogItems{write_of("INSERT INTO app.rows (id) VALUES (1) USING TTL 60")}));
-}
-
-TEST_F(BacklogTest, AnEarlierReleaseGetsAcceptedWritesInItsFormat) {
-    const std::vector<sync::GuardedWrite> lists{{true, {Bytes(2, 1)}, Bytes(3, 2)}};
-    BacklogItem batch{BacklogItem::Kind::pending, {{}, kTarget, 0, 100}};
-    sync::encode_owed_batch(sync::testing::kAccepted.value(), {{"app", "rows", Bytes(4, 7)}}, Bytes(8, 1), Bytes(16, 0),
-                            lists, batch.payload);
-    const auto rejected = write_at(50, BacklogItem::Kind::rejected);
-    const auto items = backlog_.for_earlier_release(
-        {with_head(rejected), with_head(unconfirmed_at(100, sync::testing::kAccepted)), with_head(batch)});
-    // The two kinds have one layout.
-    auto& inner_kind = batch.payload.at(batch.payload.size() - unconfirmed_at(100, {}).payload.size());
-    ASSERT_EQ(std::exchange(inner_kind, 10), 14);
-    EXPECT_EQ(encode(items), encode(BacklogItems{rejected, unconfirmed_at(100, {}), batch}));
-}
-
-TEST_F(BacklogTest, AnEarlierReleaseGetsResyncsForWritesThatItMustNotSend) {
-    const schema::Removal removal{{"app", "rows"}, 200};
-    ASSERT_TRUE(loop_.run<Status>([&] { return schema_.adopt(removal); }));
-    const auto resync = [](BacklogItem::Kind kind, std::int64_t at) {
-        BacklogItem item{kind, {{}, kTarget, kScope.value(), at}};
-        sync::encode_owed_resync({"app", "rows", Bytes(4, 7), cql::Consistency::all}, item.payload);
-        return item;
-    };
-    using enum BacklogItem::Kind;
-    EXPECT_EQ(encode(backlog_.for_earlier_release({unconfirmed_at(100, sync::testing::kAccepted)})),
-              encode(BacklogItems{resync(pending, 100)}));
-    EXPECT_EQ(encode(backlog_.for_earlier_release({unconfirmed_at(300, {})})),
-              encode(BacklogItems{resync(late_write, 300), resync(pending, 300)}));
 }
 
 TEST_F(BacklogTest, OwnStatementsOfALostTermBecomeResyncs) {

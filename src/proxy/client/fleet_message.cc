@@ -23,7 +23,7 @@ Task<void> answer_fleet_message(ShardServices* shard, ClientPtr client, std::int
     } else if (mark) {
         context.on_message(std::move(body));
     }
-    cql::StringLists reply{{kClustersDownOption, {}}, {kFleetReplyOption, {error}}, {kPayloadHeadsOption, {}}};
+    cql::StringLists reply{{kClustersDownOption, {}}, {kFleetReplyOption, {error}}};
     if (!result.empty()) reply.push_back({kFleetResultOption, {}});
     for (std::size_t at = 0; at < result.size(); at += kLongestPiece)
         reply.back().second.push_back(std::string_view(result).substr(at, kLongestPiece));

@@ -23,8 +23,7 @@ using TableKeys = std::set<TableKey>;
 
 /// The tables that a successor has to doubt if this process and its memory are lost.
 ///
-/// They are announced as numbers that no scope has, beside the scopes that a leader writes. An earlier release passes
-/// such numbers on and otherwise ignores them.
+/// They are announced as numbers that no scope has, beside the scopes that a leader writes.
 struct AnnouncedTables {
     TableKeys open;      ///< A client's write may be in flight or pending.
     TableKeys unsynced;  ///< A cluster may still lose a write.

@@ -183,7 +183,6 @@ void LeaseRunner::begin(std::uint64_t id, LeasedSplit split) {
     if (split.ttl_rule) evidence.ttl_rules->set({*split.ttl_rule});
     if (split.has_collection_ttl)
         evidence.observations->add({Observation::Kind::collection_ttl, split.keyspace, split.table}, 0);
-    evidence.observations->add({Observation::Kind::records_key_only_rows, split.keyspace, split.table}, 0);
     lease->split = std::move(split);
     lease->offered_at = answered_at_;
 }

@@ -51,21 +51,19 @@ LeasedSplit split_of(std::uint64_t job, const Lessor::Request& request) {
             request.page_rows};
 }
 
-/// A member reports no keys, so a scan has to list its key-only rows. A member of an earlier release does not report
-/// whether it saw any.
+/// A member reports no keys, so a scan has to list its key-only rows.
 void take_observations(const Work& work, const cql::Table& table, const std::vector<LeaseReport::Observed>& observed) {
     using Kind = Observation::Kind;
     const auto& evidence = work.options.evidence;
-    bool records = false, has_key_only_rows = false;
+    bool has_key_only_rows = false;
     for (const auto& one : observed) {
-        records |= one.kind == Kind::records_key_only_rows;
         has_key_only_rows |= one.kind == Kind::key_only_rows;
-        if (one.kind == Kind::records_key_only_rows || one.kind == Kind::key_only_rows) continue;
+        if (one.kind == Kind::key_only_rows) continue;
         const bool is_of_table = one.kind == Kind::collection_ttl || one.kind == Kind::marker_ttl;
         const auto scope = is_of_table ? routing::kDefaultScope : work.pair.scope_id;
         evidence.observations->add({one.kind, table.keyspace, table.name, {}, scope}, one.at);
     }
-    if ((records && !has_key_only_rows) || table.is_counter) return;
+    if (!has_key_only_rows || table.is_counter) return;
     evidence.observations->add({Kind::key_only_rows, table.keyspace, table.name}, work.wall_micros());
     // Only a copy has no WorkOptions::newer_since.
     if (!work.options.newer_since || work.options.is_preloaded) {

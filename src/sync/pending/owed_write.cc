@@ -5,7 +5,6 @@
 
 #include "base/assert.h"
 #include "base/bytes.h"
-#include "sync/pending/owed_ttl.h"
 #include "sync/pending/payload.h"
 
 namespace penumbra::sync {
@@ -354,28 +353,6 @@ Result<Owed> decode_owed(BytesView payload) {
             return decode_row_resync(in, static_cast<Kind>(kind));
     }
     return fail(Errc::malformed, "a pending write has the unknown kind " + std::to_string(kind));
-}
-
-Bytes in_earlier_format(BytesView payload) {
-    const auto rest = split_head(payload).rest;
-    auto write = decode_owed(payload);
-    auto* statement = write ? std::get_if<OwedStatement>(&write.value()) : nullptr;
-    // A resync follows a list write, and gives its rows the primary's TTLs.
-    if (statement == nullptr || statement->adds_to_lists) return copy_of(rest);
-    // A frame that cannot be edited cannot be sent either, and the receiver rejects it.
-    if (auto pinned = with_ttl_left(*statement, Seconds(0), nullptr)) *statement = std::move(pinned).value();
-    OwedStatement for_source{.frame = statement->source_frame, .default_ttls = statement->default_ttls};
-    if (auto pinned = with_ttl_left(std::move(for_source), Seconds(0), nullptr))
-        statement->source_frame = std::move(pinned).value().frame;
-    std::vector<OwedPreparedView> prepared;
-    prepared.reserve(statement->prepared.size());
-    for (const auto& one : statement->prepared) prepared.push_back({one.id, one.text, one.keyspace});
-    Bytes earlier;
-    if (is_batch_payload(rest)) begin_batch(statement->source_frame, statement->list_writes, earlier);
-    encode_owed_statement(statement->for_both ? std::nullopt : statement->acceptance, statement->keyspace, prepared,
-                          statement->rows, statement->frame, earlier, AddsToLists::no,
-                          statement->for_both ? ForBoth::yes : ForBoth::no);
-    return earlier;
 }
 
 bool is_resync_payload(BytesView payload) {

@@ -122,9 +122,6 @@ void encode_owed_batch(Acceptance acceptance, const std::vector<OwedResync>& tab
                        BytesView target_frame, const std::vector<GuardedWrite>& list_writes, Bytes& out);
 /// Ignores an Effect.
 Result<Owed> decode_owed(BytesView payload);
-/// The payload without a head, and with kind 10 in place of 14. An earlier release takes kind 10 for accepted.
-/// The default TTLs of the head become a part of the statement.
-Bytes in_earlier_format(BytesView payload);
 /// True for what encode_owed_resync() writes.
 bool is_resync_payload(BytesView payload);
 /// For a payload without a head or an effect.

@@ -49,6 +49,7 @@ routing::Phase StoredFleet::phase_in(const fleet::Record& record) {
 }
 
 std::string StoredFleet::address_of(fleet::MemberId member) const {
+    if (member == fleet::kNobody) return {};
     if (const auto known = addresses_.find(member); known != addresses_.end()) return known->second;
     const auto found = store_.range(kProxiesPrefix + std::to_string(member.value()), {});
     if (found.empty()) return {};

@@ -1,7 +1,7 @@
 // The proxies of a fleet, missing journals and etcd. The server names the problems.
 
 import type { Fleet } from "../api/types.js";
-import { listed, mebibytes } from "../lib/text.js";
+import { build, listed, mebibytes } from "../lib/text.js";
 import { NONE } from "../lib/wording.js";
 import { Dot, Section, ServerText, Table } from "./basics.js";
 
@@ -12,11 +12,11 @@ export function FleetSection({ fleet }: { fleet: Fleet | null | undefined }) {
     <Section title="Fleet" note={`term ${term}`}>
       {problems.map(({ summary, remedy }) => <p><span class="error">{summary}</span>: <ServerText text={remedy} /></p>)}
       <Table label="Proxies" columns={["Proxy", "Role", "Version", "Data centre", "Admin", "Cannot reach"]}>
-        {proxies.map(({ address, role, version, datacenter, admin, clusters_down }) => (
+        {proxies.map(({ address, role, version, commit, datacenter, admin, clusters_down }) => (
           <tr>
             <th scope="row">{address}</th>
             <td><Dot severity={role === "lost" || clusters_down.length > 0 ? "trouble" : "ok"} />{role}</td>
-            {[version, datacenter, admin, clusters_down.join(", ")].map((text) => <td>{text || NONE}</td>)}
+            {[version && build(version, commit), datacenter, admin, clusters_down.join(", ")].map((text) => <td>{text || NONE}</td>)}
           </tr>
         ))}
       </Table>

@@ -1,7 +1,7 @@
 import type { Overview } from "../api/types.js";
 import { problemsOf } from "../lib/findings.js";
 import { links, type Route } from "../lib/route.js";
-import { duration, plural } from "../lib/text.js";
+import { build, duration, plural } from "../lib/text.js";
 import { Dot } from "./basics.js";
 
 const CONNECTIONS = { connecting: "connecting", live: "live", locked: "locked", lost: "no response; retrying" };
@@ -21,7 +21,7 @@ export function Header({ route, overview, connection }: { route: Route; overview
         {tab(links.rollouts, "Rollouts", ["rollouts", "rollout"])}
         {tab(links.check, "Check", ["check"])}
       </nav>
-      <span class="quiet about">{status && `${status.version} · up ${duration(status.uptime_seconds)} · CQL on ${status.listen}`}</span>
+      <span class="quiet about">{status && `${build(status.version, status.commit)} · up ${duration(status.uptime_seconds)} · CQL on ${status.listen}`}</span>
       <span class="connection" data-state={connection} role="status">{CONNECTIONS[connection]}</span>
     </header>
   );

@@ -82,3 +82,6 @@ export function listed(names: string[], most: number, total = names.length): str
 export function capitalised(text: string): string {
   return text.charAt(0).toUpperCase() + text.slice(1);
 }
+
+/** "0.2.0 (8aa4295)". A build may not know its commit. */
+export const build = (version: string, commit: string | null): string => (commit ? `${version} (${commit})` : version);

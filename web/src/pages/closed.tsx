@@ -30,13 +30,3 @@ export function NoLeaderPage({ message, fleet }: { message: string; fleet: Fleet
     <FleetSection fleet={fleet} />
   </>;
 }
-
-/** During a rolling upgrade, a new follower serves this page and an old leader gets its requests. */
-export function OlderLeaderPage() {
-  return (
-    <div class="empty">
-      <h1>The fleet’s leader runs an older version</h1>
-      <p>Until it is upgraded, open the dashboard at the leader’s admin address, or use <code>penumbra status</code>.</p>
-    </div>
-  );
-}

@@ -110,20 +110,14 @@ TEST(ConfigCommand, ChecksTheLiveConfig) {
     EXPECT_THAT(check("failover.after: 1s\n").err, HasSubstr("at least 5s"));
 }
 
-TEST(ConfigCommand, ReplacesAReleaseWithoutTheFleetRoute) {
-    const auto check = [](const char* settings) {
-        const cli::testing::FakeServer running([settings](const cli::testing::Asked& asked) -> cli::testing::Answered {
-            if (asked.line == "GET /v1/settings") return {200, settings};
-            if (asked.line != "GET /v1/status") return {404, R"({"error":{"code":"not_found","message":"no route"}})"};
-            // The check contacts no retired cluster.
-            return {200, R"({"clusters":{"source":{"state":"retired"},"target":{"state":"retired"}}})"};
-        });
-        return config({"check", file(kRight), "--replaces", running.address()});
-    };
-    const auto single = check(R"({"settings":[{"name":"fleet-address","value":""}]})");
-    EXPECT_EQ(single.status, 0) << single.err;
-    EXPECT_THAT(check(R"({"settings":[{"name":"fleet-address","value":"10.0.0.3"}]})").err,
-                HasSubstr("upgrade the fleet before it shrinks"));
+TEST(ConfigCommand, ReplacesASingleProxy) {
+    const cli::testing::FakeServer running([](const cli::testing::Asked& asked) -> cli::testing::Answered {
+        if (asked.line != "GET /v1/status") return {200, R"({"etcd":null,"settings":[]})"};
+        // The check contacts no retired cluster.
+        return {200, R"({"clusters":{"source":{"state":"retired"},"target":{"state":"retired"}}})"};
+    });
+    const auto checked = config({"check", file(kRight), "--replaces", running.address(), "--restarts-all"});
+    EXPECT_EQ(checked.status, 0) << checked.err;
 }
 
 TEST(ConfigCommand, TheExampleIsRight) {

@@ -13,7 +13,7 @@ using ::testing::HasSubstr;
 using ::testing::StartsWith;
 
 constexpr const char* kTroubledFleet = R"({"term": 7, "leader": "a:9042",
- "proxies": [{"address": "a:9042", "admin": "a:8080", "version": "0.1.0", "datacenter": "dc1", "role": "leader",
+ "proxies": [{"address": "a:9042", "admin": "a:8080", "version": "0.2.0", "commit": "8aa4295", "datacenter": "dc1", "role": "leader",
               "host": "pod-0", "self": true, "clusters_down": ["target"]},
              {"address": "b:9042", "admin": null, "version": null, "datacenter": null, "role": "lost"}],
  "journals": [{"proxy": "b:9042", "term": 6, "state": "missing", "migrations": ["a", "b", "c", "d", "e", "f", "g"]}],
@@ -45,9 +45,9 @@ TEST(Fleet, ShowsProblemsProxiesAndJournals) {
               "proxy b:9042 is lost: start it\n\n"
               "leader  a:9042, term 7\n"
               "etcd    ok at e:2379, 3.0 MiB\n\n"
-              "PROXY     ROLE    VERSION  DATACENTER  ADMIN   HOST   CANNOT REACH\n"
-              "a:9042 *  leader  0.1.0    dc1         a:8080  pod-0  target\n"
-              "b:9042    lost    -        -           -       -      -\n"
+              "PROXY     ROLE    VERSION          DATACENTER  ADMIN   HOST   CANNOT REACH\n"
+              "a:9042 *  leader  0.2.0 (8aa4295)  dc1         a:8080  pod-0  target\n"
+              "b:9042    lost    -                -           -       -      -\n"
               "* served this request\n\n"
               "JOURNAL OF  TERM  STATE    MIGRATIONS\n"
               "b:9042         6  missing  a, b, c, d, e and 2 more\n");
@@ -55,10 +55,18 @@ TEST(Fleet, ShowsProblemsProxiesAndJournals) {
     EXPECT_THAT(run_at(server, {"completion", "words", "fle"}).out, StartsWith("fleet"));
 }
 
-TEST(Fleet, ExplainsASingleProcessAndAnOlderProxy) {
-    const FakeServer server(in_turn({{200, R"({"etcd": null})"}, {404, R"({"error": {"code": "not_found"}})"}}));
+TEST(Fleet, ExplainsASingleProcess) {
+    const FakeServer server(always(R"({"etcd": null})"));
     EXPECT_THAT(run_at(server, {"fleet"}).out, HasSubstr("not part of a fleet"));
-    EXPECT_THAT(run_at(server, {"fleet"}).err, HasSubstr("too old"));
+}
+
+TEST(Fleet, StatusShowsTheBuildOfEachProxy) {
+    const FakeServer server(always(R"({"version": "0.2.1", "commit": "c7e6ffb", "fleet": {"proxies": [
+        {"address": "a", "version": "0.2.0", "commit": null}, {"address": "b", "version": "0.2.1", "commit": "c7e6ffb"},
+        {"address": "c", "version": "0.2.1", "commit": "c7e6ffb"}, {"address": "d", "version": null}]}})"));
+    const auto out = run_at(server, {"status"}).out;
+    EXPECT_THAT(out, HasSubstr("Penumbra 0.2.1 (c7e6ffb), up "));
+    EXPECT_THAT(out, HasSubstr(" 0.2.0 on a; 0.2.1 (c7e6ffb) on b, c\n"));
 }
 
 TEST(Fleet, StatusAndTopNameTheWorstProblem) {

@@ -46,7 +46,7 @@ TEST(Scope, ADryRunShowsWhichTablesWouldMove) {
 }
 
 TEST(Scope, ACheckIsATableOrAPageAndHasAnExitStatus) {
-    const FakeServer server(always(R"({"can_begin": false, "checks": [
+    const FakeServer server(always(R"({"can_begin": false, "summary": "Fix the problems first", "checks": [
         {"check": "schemas", "verdict": "problem", "detail": "shop.<b> & \"c\" differ"}]})"));
     const auto table = run_at(server, {"check"});
     EXPECT_EQ(table.exit, Exit::refused);
@@ -55,6 +55,7 @@ TEST(Scope, ACheckIsATableOrAPageAndHasAnExitStatus) {
     EXPECT_EQ(page.exit, Exit::refused);
     EXPECT_THAT(page.out, HasSubstr("<h1>Fix the problems first</h1>"));
     EXPECT_THAT(page.out, HasSubstr("<td>shop.&lt;b&gt; &amp; &quot;c&quot; differ"));
+    EXPECT_THAT(page.out, HasSubstr("Made by penumbra 0."));
     EXPECT_EQ(run_at(server, {"status", "-o", "html"}).exit, Exit::usage) << "only a check is something to send";
 }
 
@@ -88,7 +89,7 @@ TEST(Scope, AnEditSendsOnlyWhatIsToChange) {
 }
 
 TEST(Check, AProblemEndsWithOneAndAdviceDoesNot) {
-    const FakeServer bad(always(R"({"can_begin": false, "checks": [
+    const FakeServer bad(always(R"({"can_begin": false, "summary": "Fix the problems first", "checks": [
         {"check": "clocks", "verdict": "problem", "detail": "the clock of the target is 900 ms behind ours"}]})"));
     const auto ran = run_at(bad, {"check"});
     EXPECT_EQ(ran.exit, Exit::refused);

@@ -50,7 +50,7 @@ TEST(Health, ARetiredClusterRaisesNoAlarm) {
     EXPECT_THAT(alarms_of(status), ::testing::ElementsAre(HasSubstr("outside migrations"), HasSubstr("adopt source")));
 }
 
-TEST(Health, AnOlderServerShowsDashes) {
+TEST(Health, AMissingMemberShowsDashes) {
     const auto migration = json::parse(R"({"name": "acme", "phase": "shadow_sync"})");
     for (const auto column : {sync_of, rpo_of, at_risk_of, client_errors_of, next_step})
         EXPECT_EQ(column(migration), "-");
