@@ -114,7 +114,7 @@ tests:
         exp_samples:
           - {labels: '{alertname="PenumbraWritesAtRisk"}', value: 1}
           - {labels: '{alertname="PenumbraFailoverLeftWrites"}', value: 1}
-  - name: a healthy fleet whose leader is too old for the fleet metrics
+  - name: a healthy fleet
     interval: 1m
     input_series:
       - {series: 'penumbra_epoch{instance="a"}', values: 1+0x15}

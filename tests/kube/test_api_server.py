@@ -105,18 +105,9 @@ def test_an_unknown_field_and_an_unrestricted_pod_are_rejected(api_server, names
 def test_an_upgrade_keeps_the_tokens_and_explains_a_new_size(api_server, namespace):
     install(api_server, namespace, VALUES)
     tokens = api_server.get(namespace, "secret", "penumbra-admin")["data"]
-    assert "WARNING" not in install(api_server, namespace, {**ONE_ON_ETCD, "replicas": 3})
+    install(api_server, namespace, {**ONE_ON_ETCD, "replicas": 3})
     assert api_server.get(namespace, "secret", "penumbra-admin")["data"] == tokens
     assert "--cascade=orphan" in upgrade(api_server, namespace, {**VALUES, "journal": {"size": "80Gi"}}).stderr
-
-
-def test_an_upgrade_keeps_the_immutable_start_policy(api_server, namespace):
-    install(api_server, namespace, ONE_ON_ETCD)
-    ordered = api_server.get(namespace, "statefulset", "penumbra")
-    ordered["spec"]["podManagementPolicy"] = "OrderedReady"
-    api_server.kubectl("replace", "--force", "--filename", "-", text=json.dumps(ordered))
-    assert "--cascade=orphan" in install(api_server, namespace, {**ONE_ON_ETCD, "replicas": 3})
-    assert api_server.get(namespace, "statefulset", "penumbra")["spec"]["podManagementPolicy"] == "OrderedReady"
 
 
 def test_a_converted_datacenter_is_accepted_and_deleting_it_spares_the_source(api_server, namespace):

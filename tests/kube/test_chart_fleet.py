@@ -84,3 +84,10 @@ def test_the_check_asks_the_first_pod_before_the_others() -> None:
     [container] = spec_of(objects, "Job")["template"]["spec"]["containers"]
     pods = f"{spec_of(objects, 'StatefulSet')['serviceName']}.shop.svc:8443"
     assert container["args"][:3] == ["check", "--replaces", f"https://penumbra-0.{pods},https://{pods}"]
+
+
+@pytest.mark.parametrize(("tag", "is_allowed"), [("0.2.0", True), ("0.3.0", False)])
+def test_the_check_allows_another_protocol_only_for_the_named_image(tag: str, is_allowed: bool) -> None:
+    objects = render({**FLEET, "image": {"tag": tag}, "check": {"restartAllFor": "0.2.0"}})
+    [container] = spec_of(objects, "Job")["template"]["spec"]["containers"]
+    assert ("--restarts-all" in container["args"]) == is_allowed

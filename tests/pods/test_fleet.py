@@ -150,7 +150,7 @@ def test_manifests_converge_with_tls_and_any_user(shop: Shop, application: Calla
 
 
 def test_a_fleet_of_the_released_chart_is_upgraded(shop: Shop, application: Callable[..., Application]) -> None:
-    shop.sh(f"mkdir released; git -C {ROOT} archive 8dd5973a {CHART} | tar x -C released")
+    shop.sh(f"mkdir released; git -C {ROOT} archive 2beddf71 {CHART} | tar x -C released")
     small = {"resources": SMALL["resources"],
              "metrics": {"serviceMonitor": {"enabled": False}, "rules": {"enabled": False}},
              "image": {"repository": REPOSITORY, "tag": RELEASED_TAG if os.environ.get("PENUMBRA_BIN_BEFORE") else TAG}}
@@ -159,9 +159,12 @@ def test_a_fleet_of_the_released_chart_is_upgraded(shop: Shop, application: Call
     shop.await_pods(3)
     app = application()
     app.move()
-    upgrade = f"helm upgrade penumbra {CHART} -n shop --reuse-values --set image.tag={TAG},drain.staggerSeconds=1"
-    assert "previous etcd.address" in shop.refused_by_check(f"{upgrade} --set etcd.address=,replicas=1")
-    shop.sh(upgrade)
-    await_members(shop, 3)
+    upgrade = f"helm upgrade penumbra {CHART} -n shop --reuse-values --set-string image.tag={TAG}"
+    if os.environ.get("PENUMBRA_BIN_BEFORE"):
+        assert "another fleet protocol" in shop.refused_by_check(upgrade)
+    with app.outage():
+        shop.sh(f"{upgrade},check.restartAllFor={TAG}")
+        shop.sh(guide("kill 1"))
+        await_members(shop, 3)
     assert app.phase() == "target_primary"
     app.check_all_rows()

@@ -71,6 +71,9 @@ maintenance: false
 check:
   enabled: true
   timeoutSeconds: 240
+  # The check refuses an image with another fleet protocol, because its pods cannot replace the others one at a time.
+  # Give that image's tag here, and restart all pods at once: see "Upgrade to another protocol" in docs/kubernetes.md.
+  restartAllFor: ""
 
 # The Service that applications connect to. Penumbra advertises its address to drivers, because it survives a pod restart.
 cql:

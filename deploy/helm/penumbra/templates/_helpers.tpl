@@ -81,9 +81,9 @@ etcd://{{ .Values.etcd.address }}/{{ .Release.Namespace }}-{{ include "penumbra.
 {{ ternary "advertised" (printf "%s.svc" .Release.Namespace) (ne .Values.cql.advertise "") }}:{{ .Values.cql.port }}
 {{- end -}}
 
-{{/* The field is immutable, so an existing StatefulSet keeps its value. */}}
-{{- define "penumbra.podManagementPolicy" -}}
-{{ dig "spec" "podManagementPolicy" "Parallel" (lookup "apps/v1" "StatefulSet" .Release.Namespace (include "penumbra.name" .)) }}
+{{/* "yes" if the operator restarts all pods at once for this image. A later image does not inherit that. */}}
+{{- define "penumbra.restartsAll" -}}
+{{- if eq (dig "check" "restartAllFor" "" .Values.AsMap) (.Values.image.tag | default .Chart.AppVersion | toString) }}yes{{ end -}}
 {{- end -}}
 
 {{/* "yes" if the cluster is known to lack Prometheus Operator. Without a cluster, Helm lists no kind at all. */}}

@@ -154,7 +154,7 @@ spec:
         {{- if $claims.backups }}
         - {name: backups, mountPath: /backups}
         {{- end }}
-        {{- range $folder := concat (list "settings" "live-settings") (ternary (list "running") list $isCheck) (keys $secrets | sortAlpha) }}
+        {{- range $folder := concat (list "settings" "live-settings") (keys $secrets | sortAlpha) }}
         - {name: {{ $folder }}, mountPath: /penumbra/{{ $folder }}, readOnly: true}
         {{- end }}
         {{- with $values.extraVolumeMounts }}{{ toYaml . | nindent 8 }}{{ end }}
@@ -175,8 +175,6 @@ spec:
       downwardAPI:
         items:
           - {path: penumbra.yaml, fieldRef: {fieldPath: "metadata.annotations['penumbra/live-settings']"}}
-    - name: running
-      configMap: {name: {{ $name }}-live, optional: true}
       {{- else }}
       configMap: {name: {{ $name }}-live}
       {{- end }}

@@ -4,6 +4,7 @@
 {{- $pods := printf "%s-pods.%s.svc:%v" $name .Release.Namespace .Values.admin.port }}
 {{- $args := list "check" "--replaces" (printf "%s%s-0.%s,%s%s" $scheme $name $pods $scheme $pods) }}
 {{- if .Values.etcd.address }}{{ $args = append $args "--fleet-address=[$(POD_IP)]" }}{{ end }}
+{{- if include "penumbra.restartsAll" . }}{{ $args = append $args "--restarts-all" }}{{ end }}
 {{- $pod := include "penumbra.pod" (dict "root" . "role" "check" "args" $args "spec" (dict "restartPolicy" "Never")) }}
 # The new image checks the new settings against the clusters, etcd and the running pods before anything changes. A Job
 # is immutable, so its name follows its pod.

@@ -59,7 +59,7 @@ metadata: {{- include "penumbra.metadata" (dict "root" .) | nindent 2 }}
 spec:
   replicas: {{ if .Values.maintenance }}0{{ else }}{{ $replicas }}{{ end }}
   # The first pod may need the others to become ready. A single pod has the same policy, so that it can grow to a fleet.
-  podManagementPolicy: {{ include "penumbra.podManagementPolicy" . }}
+  podManagementPolicy: Parallel
   serviceName: {{ $name }}-pods
   selector:
     matchLabels: {{- include "penumbra.selector" . | nindent 6 }}
