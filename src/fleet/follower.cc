@@ -13,7 +13,9 @@ void Member::follow(SteadyTime now) {
     const bool member = record().has(self_) || record().members.empty();
     // The leader asks only members, so it would not know of another candidate. A renewed lease may still hold.
     const bool is_silent = now >= renewed_at_ + kSilence || INJECT("fleet.silence_before_take_over");
-    if (member && is_silent) return take_over(now, nullptr);
+    // A leader that has resigned has no lease.
+    const bool has_resigned = record().leader == kNobody && record().has(self_);
+    if (member && (is_silent || has_resigned)) return take_over(now, nullptr);
     if (!member && record().leader != kNobody) send(record().leader, Hello{});
     read(now);
 }

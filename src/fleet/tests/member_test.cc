@@ -64,6 +64,19 @@ TEST_F(Leader, CarriesAChangeThrough) {
     EXPECT_EQ(store_.record->scope(kScope).phase, Phase::shadow_async);
 }
 
+TEST_F(Leader, ItsSuccessorWaitsForNoLeaseAfterItHasResigned) {
+    ASSERT_TRUE(member_.resign({}, now_));
+    carry_out();
+    Member next(kOther, 3, 9, now_);
+    next.answered(now_, store_, Room::free, now_);
+    next.take();
+    next.tick(now_);
+    const auto ask = std::get<Ask>(next.take().at(0));
+    ASSERT_TRUE(ask.record);
+    next.answered(ask.asked, {Revision(store_.revision.value() + 1), ask.record}, Room::free, now_);
+    EXPECT_TRUE(next.standing(now_).leads(now_));
+}
+
 TEST_F(Leader, ReleasesNoScopeWhoseChangeIsUndecidedAlsoAfterAFailedHandOver) {
     silent_from_ = Phase::shadow_async;
     member_.change(kScope, Phase::shadow_async, now_);
