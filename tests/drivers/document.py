@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from penumbra_tools.cassandra import RELEASES
+
 HEADING = "## Drivers"
 KINDS = {"design": "", "missing": " (not implemented)", "bug": " (a known bug)"}
 
@@ -16,7 +18,8 @@ def render(drivers: list, runs: list, results: dict, entries: list[dict]) -> str
         HEADING, "",
         "<!-- `tests/drivers/run --all` generates the rest of this page; do not edit it. -->", "",
         "`./test --only drivers` runs one program for each driver twice: directly against Cassandra, and through Penumbra between",
-        "Cassandra 4.1.9 and 5.0.5. It compares the values, metadata, errors, warnings and pages of each step.", "",
+        f"Cassandra {RELEASES['4.1']} and {RELEASES['5.0']}. "
+        "It compares the values, metadata, errors, warnings and pages of each step.", "",
         "A cell counts the steps with identical results. It is empty if the run does not apply to the driver.", ""]
     shown = [run for run in runs if any(run.name in of for of in results.values())]
     lines += ["| driver | version | " + " | ".join(f"`{run.name}`" for run in shown) + " |",
