@@ -16,8 +16,8 @@ add_custom_target(penumbra_docs ALL VERBATIM COMMENT "Documentation"
   COMMAND ${CMAKE_COMMAND} -E rm -rf ${staged}/doc
   COMMAND python3 ${CMAKE_SOURCE_DIR}/tools/package-docs ${staged}/doc)
 install(DIRECTORY ${staged}/doc/ DESTINATION ${CMAKE_INSTALL_DOCDIR})
-# The manual and completion come from the program itself.
-foreach(page "man:penumbra.1" "completion bash:penumbra.bash" "completion zsh:_penumbra" "completion fish:penumbra.fish")
+# The version with its commit, the manual and completion come from the program itself.
+foreach(page "--version:VERSION" "man:penumbra.1" "completion bash:penumbra.bash" "completion zsh:_penumbra" "completion fish:penumbra.fish")
   string(REPLACE ":" ";" page ${page})
   list(GET page 0 verb)
   list(GET page 1 file)
@@ -29,6 +29,7 @@ endforeach()
 add_custom_command(OUTPUT ${staged}/penumbra.1.gz DEPENDS ${staged}/penumbra.1 VERBATIM
   COMMAND gzip --best --no-name --keep --force ${staged}/penumbra.1)
 add_custom_target(penumbra_manual ALL DEPENDS ${told} ${staged}/penumbra.1.gz)
+install(FILES ${staged}/VERSION DESTINATION ${CMAKE_INSTALL_DOCDIR})
 install(FILES ${staged}/penumbra.1.gz DESTINATION ${CMAKE_INSTALL_MANDIR}/man1)
 install(FILES ${staged}/penumbra.bash DESTINATION ${CMAKE_INSTALL_DATADIR}/bash-completion/completions RENAME penumbra)
 install(FILES ${staged}/_penumbra DESTINATION ${CMAKE_INSTALL_DATADIR}/zsh/vendor-completions)
@@ -72,9 +73,7 @@ set(CPACK_PACKAGE_NAME penumbra)
 set(CPACK_PACKAGE_VENDOR "Penumbra")
 set(CPACK_PACKAGE_CONTACT "The Penumbra authors <penumbra@localhost>")
 set(CPACK_PACKAGE_DESCRIPTION_SUMMARY "Moves tenants between two CQL clusters while their applications run")
-set(CPACK_DEBIAN_PACKAGE_DESCRIPTION
-  "A transparent proxy sends each tenant's writes to both clusters; a copier, a verifier and a workflow take the\n"
-  "tenant across, and back if need be.")
+set(CPACK_PENUMBRA_VERSION_FILE ${staged}/VERSION)
 set(CPACK_DEBIAN_PACKAGE_SECTION database)
 set(CPACK_DEBIAN_PACKAGE_DEPENDS "passwd")
 set(CPACK_DEBIAN_PACKAGE_RECOMMENDS "ca-certificates")  # for an HTTPS rollout-webhook

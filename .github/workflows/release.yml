@@ -1,4 +1,4 @@
-# A tag such as v0.1.0 publishes the archive, the Debian package and the image for amd64 and arm64.
+# A tag such as v0.2.0 publishes the archive, the Debian package and the image for amd64 and arm64.
 # A manual run builds them and publishes nothing.
 name: release
 
@@ -74,4 +74,5 @@ jobs:
       - name: Create the release
         run: |
           sha256sum penumbra-*.tar.gz penumbra_*.deb >SHA256SUMS
-          gh release create "$GITHUB_REF_NAME" --verify-tag --generate-notes penumbra-*.tar.gz penumbra_*.deb SHA256SUMS
+          tar --extract --to-stdout --wildcards --file penumbra-*-amd64.tar.gz '*/CHANGELOG.md' >notes.md
+          gh release create "$GITHUB_REF_NAME" --verify-tag --notes-file notes.md penumbra-*.tar.gz penumbra_*.deb SHA256SUMS

@@ -31,7 +31,7 @@ services:
 
   penumbra:
     build: ../..
-    image: penumbra:0.1.0
+    image: penumbra:0.2.0
     command:
       - serve
       - --source=cassandra:9042

@@ -5,7 +5,7 @@
 namespace penumbra::app {
 
 std::string version() {
-    return "0.1.0";
+    return "0.2.0";
 }
 
 std::string commit() {
@@ -13,7 +13,7 @@ std::string commit() {
 }
 
 std::string version_with_commit() {
-    return "0.1.0 (simulated)";
+    return "0.2.0 (simulated)";
 }
 
 }  // namespace penumbra::app
