@@ -108,7 +108,7 @@ def _write_of(table: str, row: Json) -> str:
     if table.endswith(".counts"):
         return f"UPDATE {table} SET v = v + %(v)s WHERE tenant = %(tenant)s AND id = %(id)s"
     ttl = row["expires_at"] - int(time.time()) if "expires_at" in row else 0
-    using = f"USING TIMESTAMP {row.get('written_at', FIRST_TIMESTAMP)} AND TTL {ttl}"
+    using = f"USING TIMESTAMP {row.get('written_at') or FIRST_TIMESTAMP} AND TTL {ttl}"
     return f"INSERT INTO {table} (tenant, id, v) VALUES (%(tenant)s, %(id)s, %(v)s) {using}"
 
 
