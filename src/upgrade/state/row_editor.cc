@@ -1,5 +1,7 @@
 #include "upgrade/state/row_editor.h"
 
+#include <exception>
+
 #include <boost/json.hpp>
 
 #include "control/store/row_json.h"
@@ -32,7 +34,7 @@ std::optional<std::string> edited_json(std::string_view text, const RowEditor::E
         auto after = before;
         change(after);
         return after == before ? std::string(text) : boost::json::serialize(after);
-    } catch (const boost::system::system_error&) {
+    } catch (const std::exception&) {
         return std::nullopt;
     }
 }
