@@ -196,7 +196,10 @@ Status FleetStore::set_release(const Release& release) {
     const auto refusal =
         fmt::format("This fleet runs Penumbra {}, and refuses 0.1.0. {}", release.version, kUpgradeStep);
     const json::object told{{"version", release.version}, {"protocol", release.protocol}, {"cql", refusal}};
-    return client_.put(key(kReleaseKey), json::serialize(told));
+    // It reads the copies before the state, whose format it would refuse without a remedy. It prints this key.
+    TRY(client_.commit({.then = {etcd::Put{key(kReleaseKey), json::serialize(told)},
+                                 etcd::Put{key("copies/fleet/0 " + refusal), ""}}}));
+    return ok();
 }
 
 Result<std::string> FleetStore::secret() {
@@ -227,6 +230,7 @@ Result<std::map<fleet::MemberId, FleetCopy>> FleetStore::copies() {
     TRY(const auto entries, client_.range(key("copies/fleet/")));
     std::map<fleet::MemberId, FleetCopy> found;
     for (const auto& entry : entries) {
+        if (member_of(entry) == fleet::kNobody) continue;
         auto copy = decode_fleet_copy(entry.value);
         if (!copy) return fail(copy.error().in(entry.key));
         // An upload may have crossed a rebuild.

@@ -61,6 +61,7 @@ Result<FleetCopy> decode_fleet_copy(std::string_view bytes);
 ///     present/ID         exists while the proxy renews its lease
 ///     secret             what the proxies know each other by
 ///     copies/fleet/ID    FleetCopy, uploaded by a proxy that finds etcd older than its disk
+///     copies/fleet/0 ... no copy: the key is a message for Penumbra 0.1.0
 ///     copies/state/ID/N  its control::RoutingState, in parts
 ///
 /// Blocks; one thread at a time. After an error a write may have happened, or may still.

@@ -66,6 +66,7 @@ TEST_F(ProtocolCheck, AnOrderlyStopIsNotAwaited) {
     EXPECT_EQ(store_.release().value().protocol, 0) << "a worker does not upgrade the fleet";
     ASSERT_TRUE(enter());
     EXPECT_EQ(store_.release().value().protocol, fleet::kProtocol);
+    EXPECT_TRUE(store_.copies().value().empty());
     const auto addresses = store_.addresses().value();
     EXPECT_EQ(addresses.size(), 2U) << "the fleet's release is no proxy";
     EXPECT_TRUE(addresses.at(fleet::MemberId(1)).is_present);
