@@ -1,6 +1,6 @@
 # The simulation (README.md). Its headers are included as "sim/...".
 
-# At -O1, GCC 12 takes the comparison of two byte vectors for a read past their end.
+# At -O1, GCC can take the comparison of two byte vectors for a read past their end.
 add_compile_options($<$<CXX_COMPILER_ID:GNU>:-Wno-stringop-overread>)
 
 # penumbra_sim_library(NAME library...): the sources of the current folder become sim_NAME, and its tests/ sim_NAME_test.
