@@ -18,7 +18,7 @@ BUILD_BASE, BASE = "docker.io/library/debian:12", "docker.io/library/debian:12-s
 MICROMAMBA = "docker.io/mambaorg/micromamba:2"
 AUTHORITIES = Path("/usr/local/share/ca-certificates")
 REPOSITORY = "localhost/penumbra"
-TAG, RELEASED_TAG = "0.1.0", "released"
+TAG, RELEASED_TAG = "0.2.0", "released"
 # The files that decide how the packaged program behaves. A change of a test or of the manual builds no new image.
 PACKAGE_INPUTS = ("src", "web", "cmake", "deploy/package", "CMakeLists.txt", "CMakePresets.json", "tools/build",
                   "tools/setup", "tools/toolchain", "tools/packages.txt", ":!src/**/tests/**")
@@ -79,7 +79,7 @@ def _package_of(program: Path, tree: Path, package: Path) -> None:
     shutil.copy(ROOT / "deploy/package/postinst", tree / "DEBIAN")
     (tree / "DEBIAN/triggers").write_text("activate-noawait ldconfig\n")
     (tree / "DEBIAN/control").write_text(
-        f"Package: penumbra\nVersion: 0.1.0\nArchitecture: {_run('dpkg', '--print-architecture')}\nDepends: passwd\n"
+        f"Package: penumbra\nVersion: 0.2.0\nArchitecture: {_run('dpkg', '--print-architecture')}\nDepends: passwd\n"
         "Maintainer: Penumbra\nDescription: PENUMBRA_BIN\n")
     _run("dpkg-deb", "--build", "-Znone", tree, package)
 
@@ -114,10 +114,10 @@ def _image_of_program(work: Path, cache: Path, program: Path, tag: str) -> Path:
     if not archive.exists():
         _bases(work, cache)
         context = work / "context"
-        _package_of(program, work / tag, context / "penumbra_0.1.0.deb")
+        _package_of(program, work / tag, context / "penumbra_0.2.0.deb")
         stage = (ROOT / "Dockerfile").read_text().rpartition("\nFROM ")[2]
         (context / "Dockerfile").write_text(
-            f"FROM scratch AS build\nCOPY penumbra_0.1.0.deb /src/build/ship/\nFROM {stage}")
+            f"FROM scratch AS build\nCOPY penumbra_0.2.0.deb /src/build/ship/\nFROM {stage}")
         _build(work, context, f"{REPOSITORY}:{tag}", archive)
     return archive
 
