@@ -9,7 +9,6 @@ import signal
 import time
 import uuid
 from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
 
 import pytest
 import support
@@ -505,36 +504,6 @@ def test_per_row_ttl_and_strong_consistency_close_the_gate(pair, keyspace, penum
     new.execute(f"DROP KEYSPACE {keyspace}", timeout=60)
     create_keyspace(new, keyspace, more="AND consistency = 'global'")
     assert f"keyspace {keyspace} is strongly consistent" in closed_gates(process, "run", "acme")["schemas_agree"]
-
-
-@pytest.mark.slow
-@pytest.mark.skipif("PENUMBRA_BIN_BEFORE" not in os.environ, reason="`./test --only upgrade` builds the release")
-def test_an_upgrade_restores_the_mode_that_the_release_changed(pair, keyspace, penumbra):
-    clusters, old, new = pair
-    create_keyspace(old, keyspace)
-    chosen = {"a": "{'mode': 'repair', 'propagation_delay_in_seconds': 77}", "b": "{'mode': 'immediate'}"}
-    for name, mode in (chosen | {"altered": "{'mode': 'repair'}"}).items():
-        create = f"CREATE TABLE {keyspace}.{name} ({KEY}, {PRIMARY_KEY})"
-        old.execute(f"{create} WITH gc_grace_seconds = 0 AND tombstone_gc = {mode}", timeout=60)
-
-    def modes(tables):
-        return [options(on, keyspace, name)["extensions"]["tombstone_gc"] for on in (old, new) for name in tables]
-
-    process = penumbra(start=False, **clusters)
-    process.program = Path(os.environ["PENUMBRA_BIN_BEFORE"])
-    process.start().cli("schema", "copy")
-    before = modes(chosen)
-    process.cli("migration", "create", "acme", "--table", f"{keyspace}.*")
-    process.cli("run", "acme")
-    eventually(lambda: all(b"timeout" in mode for mode in modes([*chosen, "altered"])), "the release changes the mode")
-    process.stop()
-    for session in (old, new):
-        session.execute(f"ALTER TABLE {keyspace}.altered WITH tombstone_gc = {{'mode': 'disabled'}}", timeout=60)
-
-    process.program = None
-    process.start()
-    eventually(lambda: modes(chosen) == before and "suspended" not in findings(process), "the modes are restored")
-    assert all(b"disabled" in mode for mode in modes(["altered"]))
 
 
 @MOVES_WITH_CASSANDRA

@@ -1,14 +1,10 @@
-"""The stored state of a single proxy: backup, restore, rebuild, and a change of release.
-
-PENUMBRA_BIN_BEFORE   the release that writes the state first. Without it, those tests cover a restart.
-"""
+"""The stored state of a single proxy: restart, backup, restore and rebuild. tests/stored has earlier releases."""
 
 from __future__ import annotations
 
 import os
 import shutil
 import signal
-import subprocess
 import uuid
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -21,9 +17,6 @@ from load import TABLE, Load
 from members import Etcd
 from support import CassandraCluster, CommandFailed, Penumbra, eventually
 from test_phases import assert_equal, bring_to, change, create, phase_of
-
-OLDER = Path(before) if (before := os.environ.get("PENUMBRA_BIN_BEFORE")) else None
-FOLLOWING = (None, OLDER, None) if OLDER else (None,)
 
 
 class Single(Penumbra):
@@ -106,11 +99,10 @@ def test_an_emptied_etcd_returns_no_tenant(proxy: Single, etcd: Etcd, keyspace: 
     assert phase_of(proxy.start(), "acme") == "source_only"
 
 
-RELEASED_PROGRESS = ("done", "total", "rows", "rows_per_second", "seconds_left", "waits")
+STORED_PROGRESS = ("done", "total", "rows", "rows_per_second", "seconds_left", "waits")
 
 
 def stored(proxy: Single) -> list[Any]:
-    """The members of each record that every release shows."""
     found = []
     for table, members in {
         "migrations": ("name", "phase", "epoch", "copy", "verify", "last_switch"),
@@ -122,36 +114,30 @@ def stored(proxy: Single) -> list[Any]:
         (records,) = (value for value in body.values() if isinstance(value, list))
         assert records
         for record in records if table == "jobs" else ():
-            record["progress"] = {member: record["progress"][member] for member in RELEASED_PROGRESS}
+            record["progress"] = {member: record["progress"][member] for member in STORED_PROGRESS}
         found.append([{member: record[member] for member in members} for record in records])
     return found
 
 
 @pytest.mark.slow
-def test_releases_take_turns_on_one_state(proxy: Single, keyspace: str) -> None:
-    proxy.program = OLDER
-    proxy.start()
-    for turn, following in enumerate(FOLLOWING):
-        create(proxy, f"tenant{turn}", uuid.uuid4(), keyspace)
-        bring_to(proxy, f"tenant{turn}", "target_primary")
-        written = stored(proxy)
-        proxy.program = following
-        assert stored(proxy.restart()) == written
-        change(proxy, f"tenant{turn}", "reverse")
+def test_a_restart_keeps_migrations_jobs_and_audit(proxy: Single, keyspace: str) -> None:
+    create(proxy.start(), "acme", uuid.uuid4(), keyspace)
+    bring_to(proxy, "acme", "target_primary")
+    written = stored(proxy)
+    assert stored(proxy.restart()) == written
+    change(proxy, "acme", "reverse")
 
 
 @pytest.mark.slow
-def test_what_an_earlier_release_has_not_proven_is_verified_in_the_background(
+def test_unverified_migrations_are_verified_after_a_restart(
     proxy: Single, keyspace: str, connect: Callable[..., Any]
 ) -> None:
     tenants = {phase: uuid.uuid4() for phase in ("shadow_async", "shadow_sync", "target_primary", "target_only")}
-    proxy.program = OLDER
     with Load(connect(proxy.start()), keyspace, tenants.values()) as load:
         load.more(200)
     for phase, tenant in tenants.items():
         create(proxy, phase, tenant, keyspace)
         bring_to(proxy, phase, phase)
-    proxy.program = None
     session = connect(proxy.restart())
     for phase, tenant in tenants.items():
         assert phase_of(proxy, phase) == phase
@@ -161,29 +147,26 @@ def test_what_an_earlier_release_has_not_proven_is_verified_in_the_background(
             eventually(lambda path=path: proxy.http("GET", path)[1]["health"]["sync"] == "in_step", "the proof", 60)
 
 
-def test_each_release_resumes_the_copy_of_the_other(proxy: Single, keyspace: str, connect: Callable[..., Any]) -> None:
+def test_a_copy_resumes_after_a_kill(proxy: Single, keyspace: str, connect: Callable[..., Any]) -> None:
     tenant = uuid.uuid4()
-    proxy.program = OLDER
     with Load(connect(proxy.start()), keyspace, [tenant]) as load:
         load.more(200)
     create(proxy, "acme", tenant, keyspace)
     change(proxy, "acme", "switch", "--to", "shadow_async")
-    for following in FOLLOWING:
-        job = f"/v1/jobs/{proxy.cli('copy', 'acme', '--rate', '1', '--detach', '-o', 'json')['id']}"
-        proxy.kill9()
-        proxy.program = following
-        resumed = proxy.start().http("GET", job)[1]
-        assert (resumed["state"], resumed["pace"]["rows_per_second"]) == ("running", 1)
-        eventually(lambda job=job: proxy.http("POST", f"{job}/pace", {"rows_per_second": 0})[0] == 200, "the copy runs")
-        eventually(lambda job=job: proxy.http("GET", job)[1]["state"] == "done", "the copy ends")
+    job = f"/v1/jobs/{proxy.cli('copy', 'acme', '--rate', '1', '--detach', '-o', 'json')['id']}"
+    proxy.kill9()
+    resumed = proxy.start().http("GET", job)[1]
+    assert (resumed["state"], resumed["pace"]["rows_per_second"]) == ("running", 1)
+    eventually(lambda: proxy.http("POST", f"{job}/pace", {"rows_per_second": 0})[0] == 200, "the copy runs")
+    eventually(lambda: proxy.http("GET", job)[1]["state"] == "done", "the copy ends")
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("proxy", ["directory"], indirect=True)
-def test_pending_writes_of_an_earlier_release_are_replayed(proxy: Single, keyspace, connect, source, target) -> None:
+def test_pending_writes_are_replayed_after_a_restart(proxy: Single, keyspace, connect, source, target) -> None:
     tenant = uuid.uuid4()
     with far_link(f"{support.NET}.12:9042", target.contact_point, 0) as link:
-        proxy.program, proxy.flags = OLDER, ("--target", link.listen)
+        proxy.flags = ("--target", link.listen)
         create(proxy.start(), "acme", tenant, keyspace)
         bring_to(proxy, "acme", "shadow_sync")
         session = connect(proxy)
@@ -191,48 +174,43 @@ def test_pending_writes_of_an_earlier_release_are_replayed(proxy: Single, keyspa
         with Load(session, keyspace, [tenant]) as load:
             load.more(200)
         proxy.stop()
-    proxy.program, proxy.flags = None, ()
+    proxy.flags = ()
     assert proxy.cli("journal", "dump", *proxy.place).count("\n") > 20
     assert_equal(proxy.start(), source, target, keyspace, tenant)
     assert not load.wrong_on(connect(target), tenant)
 
 
 @pytest.mark.slow
-def test_each_release_applies_the_pending_schema_change_of_the_other(proxy: Single, keyspace, connect, target) -> None:
+def test_a_pending_schema_change_is_applied_after_a_restart(proxy: Single, keyspace, connect, target) -> None:
     tables = f"SELECT table_name FROM system_schema.tables WHERE keyspace_name = '{keyspace}'"
     on_target = connect(target)
     with far_link(f"{support.NET}.12:9042", target.contact_point, 0) as link:
-        proxy.program, proxy.flags = OLDER, ("--target", link.listen)
+        proxy.flags = ("--target", link.listen)
         create(proxy.start(), "acme", uuid.uuid4(), keyspace)
         bring_to(proxy, "acme", "shadow_sync")
-        for turn, following in enumerate(FOLLOWING):
-            table = f"added{turn}"
-            session = connect(proxy)
-            link.set(None)
-            session.execute(f"CREATE TABLE {keyspace}.{table} (tenant_id uuid PRIMARY KEY, n int)", timeout=60)
-            proxy.stop()
-            assert (table,) not in list(on_target.execute(tables))
-            link.set(0)
-            proxy.program = following
-            proxy.start()
-            eventually(lambda table=table: (table,) in list(on_target.execute(tables)), "the table on the target", 60)
+        session = connect(proxy)
+        link.set(None)
+        session.execute(f"CREATE TABLE {keyspace}.added (tenant_id uuid PRIMARY KEY, n int)", timeout=60)
+        proxy.stop()
+        assert ("added",) not in list(on_target.execute(tables))
+        link.set(0)
+        proxy.start()
+        eventually(lambda: ("added",) in list(on_target.execute(tables)), "the table on the target", 60)
 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("proxy", ["directory"], indirect=True)
-def test_the_backup_of_an_earlier_release_is_restored(proxy: Single, keyspace, connect, tmp_path: Path) -> None:
+def test_a_backup_replaces_a_lost_directory(proxy: Single, keyspace, connect, tmp_path: Path) -> None:
     tenants = {phase: uuid.uuid4() for phase in ("shadow_sync", "target_primary", "target_only")}
     backup = str(tmp_path / "backup")
-    proxy.program = OLDER
     with Load(connect(proxy.start()), keyspace, tenants.values()) as load:
         load.more(200)
     for phase, tenant in tenants.items():
         create(proxy, phase, tenant, keyspace)
         bring_to(proxy, phase, phase)
-    subprocess.run([OLDER or support.binary(), "state", "backup", *proxy.place, "--to", backup], check=True)
+    proxy.cli("state", "backup", *proxy.place, "--to", backup)
     proxy.stop()
     shutil.rmtree(proxy.state)
-    proxy.program = None
     assert "restored 3 migrations" in proxy.cli("state", "restore", *proxy.place, "--from", backup)
     session = connect(proxy.start())
     for phase, tenant in tenants.items():

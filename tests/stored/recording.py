@@ -33,7 +33,7 @@ KEYSPACE = "stored"
 YEAR = 365 * 86400
 FIRST_TIMESTAMP = 1_767_225_600_000_000  # 2026-01-01
 SIDES = ("source", "target")
-FLAGS = ("--tenant-column", "tenant", "--shards", "1")
+FLAGS: tuple[str, ...] = ("--tenant-column", "tenant", "--shards", "1")
 # Paxos uses gc_grace_seconds as a TTL, and Cassandra would refuse one that ends after 2038.
 CAP_TTLS = "-Dcassandra.expiration_date_overflow_policy=CAP_NOWARN"
 TOMBSTONE_MODES = {
