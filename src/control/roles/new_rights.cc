@@ -7,14 +7,13 @@
 #include <fmt/format.h>
 
 #include "cluster/rights.h"
+#include "control/model/ownership.h"
 #include "control/roles/role_plan.h"
 #include "cql/language/rewrite.h"
 
 namespace penumbra::control {
 
 namespace {
-
-using TableName = std::pair<std::string, std::string>;
 
 constexpr std::array<std::string_view, 5> kOnRows{"SELECT", "MODIFY", "UNMASK", "SELECT_MASKED", "EXECUTE"};
 
