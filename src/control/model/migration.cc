@@ -31,8 +31,7 @@ std::string_view to_string(JobKind kind) {
     return enum_name(kind);
 }
 Result<JobKind> parse_job_kind(std::string_view text) {
-    if (const auto kind = parse_enum<JobKind>(text); kind && kind != JobKind::cleanup) return *kind;
-    return fail(Errc::malformed, fmt::format("'{}' is not a valid job kind", text));
+    return parse<JobKind>(text, "job kind");
 }
 
 ENUM_NAMES(JobState, running, done, failed, cancelled);
