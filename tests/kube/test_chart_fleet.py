@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 from typing import Any
 
+import pytest
 from chart import CHART, VERSION, render, run, settings_of
 from test_chart import VALUES
 

@@ -42,18 +42,18 @@ Task<bool> StatementTrimmer::trim() {
 }
 
 Task<Result<proxy::Usage::Verdict>> StatementTrimmer::verdict_of(proxy::UsedStatementPtr statement) {
-    using Verdict = proxy::Usage::Verdict;
+    using enum proxy::Usage::Verdict;
     constexpr Nanos kTimeout = Seconds(2);
     const auto source = source_.schema();
     const auto target = target_.schema();
     if (!source || !target) co_return fail(Errc::unavailable, "a schema is not known");
     const auto& [keyspace, table] = statement->table;
-    if (!source->table(keyspace, table) != !target->table(keyspace, table)) co_return Verdict::unknown;
-    if (ignores_condition(*statement, *source, *target)) co_return Verdict::harmful;
+    if (!source->table(keyspace, table) != !target->table(keyspace, table)) co_return unknown;
+    if (ignores_condition(*statement, *source, *target)) co_return harmful;
     const auto by = Deadline::in(Shard::here().clock(), kTimeout);
     AWAIT_VALUE(const auto on_source, source_.prepare(statement->text, by));
     AWAIT_VALUE(const auto on_target, target_.prepare(statement->text, by));
-    co_return on_source.empty() == on_target.empty() ? Verdict::harmless : Verdict::harmful;
+    co_return on_source.empty() == on_target.empty() ? harmless : harmful;
 }
 
 }  // namespace penumbra::control
