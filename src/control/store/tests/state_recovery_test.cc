@@ -155,6 +155,7 @@ TEST_F(EtcdRecovery, ARestoredEtcdIsDetectedAndRebuilt) {
         log(store);
         server.snapshot();
         acme.phase = Phase::target_only;
+        acme.sync = {};
         must(store.advance(acme));
         log(store);
         EXPECT_EQ(must(reader.read())->migrations.at(0).phase, Phase::target_only);
