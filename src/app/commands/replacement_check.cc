@@ -86,7 +86,8 @@ Status check_etcd(const Settings& settings, const Running& running, const std::s
     TRY(const auto options, etcd_options(settings.state(), settings.state_access, legs.state));
     // The restart of a fleet's only proxy is one of all.
     const std::size_t replaced_at_once = settings.proxies().size() > 1 ? 0 : 1;
-    TRY(member::check_protocol(options, version, restart == Restart::all ? SIZE_MAX : replaced_at_once));
+    const auto same = member::check_protocol(options, version, restart == Restart::all ? SIZE_MAX : replaced_at_once);
+    if (!same) return fail(same.error().in("--state"));
     const auto stored = control::RoutingReader(options).read();
     // A conflict is a state that has moved away, or is incomplete.
     if (!stored && stored.error().code != Errc::conflict) return fail(stored.error().in("--state"));
