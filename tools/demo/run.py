@@ -628,7 +628,7 @@ def _parser() -> argparse.ArgumentParser:
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--once", action="store_true", help="exit at the end, with status 0 only if all checks pass")
     parser.add_argument("--prepare", action="store_true", help="download both Cassandra versions if needed, then exit")
-    parser.add_argument("--seconds", type=float, default=125.0, help="minimum duration of the load (125)")
+    parser.add_argument("--seconds", type=float, default=60.0, help="minimum duration of the load (60)")
     parser.add_argument("--tenants", type=int, default=5, help="number of tenants; three of them move (5)")
     parser.add_argument("--rate", type=float, default=400.0, help="approximate requests per second (400)")
     parser.add_argument("--preload", type=int, default=2000, help="rows to preload for each tenant (2000)")
