@@ -111,6 +111,8 @@ control::ClusterStatus LiveClusterView::status() const {
         for (const auto& contact : cluster_.options().contact_points)
             status.down.push_back({fmt::format("{}:{}", contact.host, contact.port), cluster_.why_not_connected()});
     }
+    if (auto denial = rules_ ? rules_->denial(side_) : ""; !denial.empty())
+        status.down.push_back({"login check", std::move(denial), true});
     // What the control connection hears decides whether the cluster is there; of its nodes the pool knows those it
     // uses.
     const auto used = cluster_.pool().nodes_up();

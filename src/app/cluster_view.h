@@ -1,12 +1,14 @@
 #pragma once
 
 #include <memory>
+#include <utility>
 
 #include "cluster/cluster.h"
 #include "control/checks/find_row.h"
 #include "control/model/surroundings.h"
 #include "control/store/known_clusters.h"
 #include "control/tenants/key_listing.h"
+#include "proxy/shard/restricted_roles.h"
 
 namespace penumbra::app {
 
@@ -15,6 +17,9 @@ class LiveClusterView final : public control::ClusterView {
   public:
     LiveClusterView(cluster::Cluster& cluster, routing::Side side, const control::KnownClusters& known)
         : side_(side), known_(known), cluster_(cluster), session_(cluster.session()) {}
+
+    /// status() then reports CIDR rules that cannot be read.
+    void show_denials_of(std::shared_ptr<const proxy::RestrictedRoles> rules) { rules_ = std::move(rules); }
 
     Task<Result<control::WallMicros>> clock(Deadline by) override;
     cql::SchemaPtr schema() const override { return cluster_.schema(); }
@@ -44,6 +49,7 @@ class LiveClusterView final : public control::ClusterView {
     const control::KnownClusters& known_;
     cluster::Cluster& cluster_;
     std::unique_ptr<cluster::Session> session_;
+    std::shared_ptr<const proxy::RestrictedRoles> rules_;
     cluster::OtherClients clients_;
     std::optional<SteadyTime> clients_read_at_;
     std::string scylla_version_ = "(version unknown)";  ///< as versions() saw it last

@@ -69,4 +69,8 @@ bool is_unauthorized(const Error& error) {
     return cql::has_code(error, cql::ErrorCode::unauthorized);
 }
 
+bool lacks_permission(const Error& error) {
+    return is_unauthorized(error) && !error.what.contains("Unable to perform authorization");
+}
+
 }  // namespace penumbra::cluster

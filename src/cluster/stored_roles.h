@@ -28,5 +28,7 @@ Task<Result<std::set<std::string>>> read_restricted_roles(Session* session, Rest
 std::string_view restriction_table(const cql::Schema& schema, Restriction kind);
 
 bool is_unauthorized(const Error& error);
+/// The same without the Unauthorized that Cassandra sends while it cannot read its own tables of permissions.
+bool lacks_permission(const Error& error);
 
 }  // namespace penumbra::cluster

@@ -1,6 +1,7 @@
 #include "control/roles/role_catalog.h"
 
 #include <algorithm>
+#include <array>
 #include <optional>
 #include <vector>
 
@@ -157,11 +158,17 @@ bool may_read(const cluster::OwnRights& own, const cql::Schema& schema, std::str
     return own.unlimited || std::ranges::all_of(cluster::auth_keyspaces(schema, table), is_covered);
 }
 
-Task<Status> add_restrictions(cluster::Session* session, const cluster::OwnRights* own, RoleCatalog* catalog,
-                              Deadline by) {
-    const auto schema = session->schema();
-    for (const auto kind : {cluster::Restriction::datacenters, cluster::Restriction::cidr_groups}) {
-        if (!may_read(*own, *schema, cluster::restriction_table(*schema, kind))) continue;
+constexpr std::array kRestrictionKinds{cluster::Restriction::datacenters, cluster::Restriction::cidr_groups};
+
+bool may_read_restrictions(const cluster::OwnRights& own, const cql::Schema& schema) {
+    return std::ranges::all_of(kRestrictionKinds, [&](cluster::Restriction kind) {
+        const auto table = cluster::restriction_table(schema, kind);
+        return table.empty() || may_read(own, schema, table);
+    });
+}
+
+Task<Status> add_restrictions(cluster::Session* session, RoleCatalog* catalog, Deadline by) {
+    for (const auto kind : kRestrictionKinds) {
         AWAIT_VALUE(const auto names, cluster::read_restricted_roles(session, kind, by));
         for (const auto& name : names)
             catalog->roles[name].restriction =
@@ -178,7 +185,7 @@ Task<Result<RoleCatalog>> read_access(cluster::Session* session, std::string own
     if (!schema) co_return fail(Errc::unavailable, "its schema is not known yet");
     AWAIT_VALUE(const auto own, cluster::read_own_rights(session, own_user, by));
     catalog.is_complete = (own.unlimited || own.given.has("DESCRIBE", "<all roles>")) &&
-                          may_read(own, *schema, "roles") &&
+                          may_read(own, *schema, "roles") && may_read_restrictions(own, *schema) &&
                           (!catalog.is_scylla || may_read(own, *schema, "role_permissions"));
     if (!catalog.is_complete) co_return catalog;
 
@@ -196,7 +203,7 @@ Task<Result<RoleCatalog>> read_access(cluster::Session* session, std::string own
         role.member_of = std::move(one.member_of);
         if (grants) role.grants = std::move((*grants)[name]);
     }
-    AWAIT_OK(add_restrictions(session, &own, &catalog, by));
+    AWAIT_OK(add_restrictions(session, &catalog, by));
     co_return catalog;
 }
 

@@ -137,7 +137,13 @@ Task<void> ClientConnection::close_when_idle(Ptr self) {
 Task<bool> ClientConnection::admit_login(Ptr self, std::int16_t stream, cluster::LoginPtr login) {
     auto& shard = self->shard_;
     const auto side = self->login_side_;
-    if (const auto why = address_refusal(shard, side, login); !why.empty()) {
+    const auto by_address = co_await address_refusal(&shard, side, login);
+    if (!by_address) {
+        self->state_ = State::authenticating;
+        self->reply_error(stream, cql::ErrorCode::overloaded, by_address.error().what);
+        co_return false;
+    }
+    if (const auto& why = by_address.value(); !why.empty()) {
         self->state_ = State::authenticating;
         self->reply_error(stream, cql::ErrorCode::bad_credentials, why);
         co_return false;

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "proxy/client/cidr_rules.h"
 #include "proxy/shard/shard_services.h"
 
 namespace penumbra::proxy {
@@ -21,18 +22,32 @@ std::string stand_in_refusal(const ShardServices& shard, const ClientIdentity& c
         routing::to_string(authority), routing::to_string(shard.default_primary()));
 }
 
-std::string address_refusal(const ShardServices& shard, routing::Side side, const cluster::LoginPtr& login) {
-    for (const auto cluster : routing::kSides) {
-        const bool is_used = cluster == shard.default_primary() || shard.may_borrow_schema();
-        if ((cluster != side && !is_used) || shard.router()->is_retired(cluster)) continue;
-        const auto role = cluster == side ? login : shard.login_policy().login_on(cluster, login);
-        if (!shard.context().restricted_roles->refuses(cluster, role->user, login->user)) continue;
-        return fmt::format(
+Task<Result<std::string>> address_refusal(ShardServices* shard, routing::Side side, cluster::LoginPtr login) {
+    const auto& rules = *shard->context().restricted_roles;
+    for (const auto checked : routing::kSides) {
+        const bool is_used = checked == shard->default_primary() || shard->may_borrow_schema();
+        if ((checked != side && !is_used) || shard->router()->is_retired(checked)) continue;
+        const auto role = checked == side ? login : shard->login_policy().login_on(checked, login);
+        const auto& server = shard->context().cluster(checked);
+        if (!server.authenticator() || !rules.refuses(checked, role->user, login->user)) continue;
+        if (!rules.knows(checked)) {
+            // A new proxy must serve the survivor of a failover. The gate users_ready has compared its rules.
+            if (!server.is_connected()) continue;
+            const auto by = Deadline::in(Shard::here().clock(), login_patience(server));
+            const auto read = co_await read_cidr_rules(&shard->context(), checked, by);
+            if (!read && server.is_connected()) {
+                co_return fail(read.error().in(
+                    fmt::format("Penumbra has yet to read the CIDR rules of the {}", routing::to_string(checked))));
+            }
+            if (!read || !rules.refuses(checked, role->user, login->user)) continue;
+        }
+        if (auto denial = rules.denial(checked); !denial.empty()) co_return denial;
+        co_return fmt::format(
             "the {} cluster restricts {} to CIDR groups, and would see the address of Penumbra instead of the "
             "client's. Restrict access to the proxy, and add the user to its setting accept-new-rights",
-            routing::to_string(cluster), role->user);
+            routing::to_string(checked), role->user);
     }
-    return {};
+    co_return std::string();
 }
 
 Nanos login_patience(const cluster::Cluster& cluster) {

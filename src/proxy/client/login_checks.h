@@ -21,8 +21,9 @@ std::string anonymous_refusal(const ShardServices& shard, const ClientIdentity& 
 /// less. Empty if none stands in, or the client has no login.
 std::string stand_in_refusal(const ShardServices& shard, const ClientIdentity& client);
 
-/// Why the proxy refuses a login that is valid on `side`: see RestrictedRoles. Empty if it does not.
-std::string address_refusal(const ShardServices& shard, routing::Side side, const cluster::LoginPtr& login);
+/// Why the proxy refuses a login that is valid on `side`: see RestrictedRoles. Empty if it does not. Fails if a cluster
+/// that is up has never delivered its rules.
+Task<Result<std::string>> address_refusal(ShardServices* shard, routing::Side side, cluster::LoginPtr login);
 
 /// How long a healthy cluster takes at most to open a connection.
 Nanos login_patience(const cluster::Cluster& cluster);

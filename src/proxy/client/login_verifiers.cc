@@ -3,14 +3,17 @@
 #include <algorithm>
 #include <array>
 #include <fstream>
+#include <iterator>
 #include <utility>
 
 #include <fmt/format.h>
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
 #include <openssl/rand.h>
+#include <openssl/sha.h>
 
 #include "base/clock.h"
+#include "proxy/client/password_hash.h"
 #include "storage/whole_file.h"
 
 namespace penumbra::proxy {
@@ -32,10 +35,21 @@ bool is_same_secret(BytesView one, BytesView other) {
     return one.size() == other.size() && CRYPTO_memcmp(one.data(), other.data(), one.size()) == 0;
 }
 
+bool is_same_login(const cluster::LoginPtr& one, const cluster::Login& other) {
+    return one && is_same_secret(one->tokens.front(), other.tokens.front());
+}
+
+std::string fingerprint_of(const std::string& hash) {
+    std::array<Byte, SHA256_DIGEST_LENGTH> digest{};
+    SHA256(bytes_of(hash).data(), hash.size(), digest.data());
+    return to_hex(digest);
+}
+
 // `verifiers` has a line of user in hex, salt and hash for each login. `confirmed` begins with "outage", "stopped", or
 // the minute in which the cluster was last watched. A line of user and fingerprint follows for each confirmed login.
 constexpr const char* kHashesFile = "verifiers";
 constexpr const char* kConfirmationsFile = "confirmed";
+constexpr const char* kRulesFile = "rules";
 constexpr std::string_view kNoFingerprint = "-";
 
 std::int64_t wall_minutes(const Clock& clock) {
@@ -63,6 +77,9 @@ LoginVerifiers::LoginVerifiers(const std::filesystem::path& directory, const Clo
     Verifier verifier;
     while (in >> user >> verifier.salt >> verifier.hash) verifiers_[user] = verifier;
     load_confirmations();
+    std::ifstream rules(directory_ / kRulesFile);
+    rules_at_start_.assign(std::istreambuf_iterator<char>(rules), {});
+    written_[kRulesFile] = rules_at_start_;
 }
 
 void LoginVerifiers::load_confirmations() {
@@ -82,7 +99,7 @@ bool LoginVerifiers::check(const cluster::LoginPtr& login) {
     const auto found = verifiers_.find(hex_of(login->user));
     if (found == verifiers_.end()) return false;
     auto& verifier = found->second;
-    if (verifier.checked && is_same_secret(verifier.checked->tokens.front(), login->tokens.front())) return true;
+    if (is_same_login(verifier.checked, *login)) return true;
     const auto hash = login_hash(*login, verifier.salt);
     if (!hash || !is_same_secret(bytes_of(hash.value()), bytes_of(verifier.hash))) return false;
     verifier.checked = login;
@@ -128,22 +145,48 @@ void LoginVerifiers::remember(cluster::LoginPtr login) {
     if (login->user.empty() || login->tokens.size() != 1) return;  // not a password
     worker_.submit([this, login = std::move(login)] {
         users_.try_emplace(login->user, Listing::unknown);
-        if (check(login)) {
-            if (std::exchange(verifiers_[hex_of(login->user)].is_confirmed, true)) return;
-        } else if (const auto added = add(login); !added) {
-            return log_.warn("cannot cache a login for use after a failover", {kv("error", added.error())});
-        }
-        save();
+        const auto known = verifiers_.find(hex_of(login->user));
+        if (known != verifiers_.end() && known->second.is_confirmed && is_same_login(known->second.checked, *login))
+            return;
+        constexpr std::size_t kMostPasswords = 4;
+        auto& waiting = arrivals_[login->user];
+        if (std::ranges::any_of(waiting, [&](const Arrival& one) { return is_same_login(one.login, *login); })) return;
+        if (waiting.size() == kMostPasswords) waiting.erase(waiting.begin());
+        waiting.push_back({login, arrived_.version() + 1});
+        arrived_.notify();
     });
+}
+
+void LoginVerifiers::admit(const cluster::LoginPtr& login, const std::optional<Roles>& roles) {
+    const auto& user = login->user;
+    const bool is_listed = roles && roles->hashes.contains(user);
+    if (roles && !is_listed && roles->is_complete) {
+        withdrawn_[user] = login;
+        return;
+    }
+    const auto is_current = is_listed ? has_password(*login, roles->hashes.at(user)) : std::nullopt;
+    const bool is_withdrawn = withdrawn_.contains(user) && is_same_login(withdrawn_.at(user), *login);
+    if (!is_current.value_or(!is_withdrawn)) return;
+    if (is_current) withdrawn_.erase(user);
+    if (const auto added = check(login) ? ok() : add(login); !added)
+        return log_.warn("cannot cache a login for use after a failover", {kv("error", added.error())});
+    auto& verifier = verifiers_[hex_of(user)];
+    verifier.is_confirmed = true;
+    verifier.fingerprint = is_current ? fingerprint_of(roles->hashes.at(user)) : "";
 }
 
 void LoginVerifiers::refused(cluster::Login login) {
     worker_.submit([this, login = std::move(login)] {
         // Anybody can send a wrong password, so this computes no hash.
         const auto found = verifiers_.find(hex_of(login.user));
-        const auto known = found == verifiers_.end() ? nullptr : found->second.checked;
-        if (!known || !is_same_secret(known->tokens.front(), login.tokens.front())) return;
-        verifiers_.erase(found);
+        if (found != verifiers_.end() && is_same_login(found->second.checked, login)) {
+            verifiers_.erase(found);
+        } else if (withdrawn_.contains(login.user) && is_same_login(withdrawn_.at(login.user), login)) {
+            // The server's cache has ended, so it accepts this password only if it is set again.
+            withdrawn_.erase(login.user);
+        } else {
+            return;
+        }
         if (const auto user = users_.find(login.user); user != users_.end() && user->second == Listing::unlisted)
             drop(login.user);
         save();
@@ -153,7 +196,12 @@ void LoginVerifiers::refused(cluster::Login login) {
 void LoginVerifiers::forget(std::string user, Dropped dropped) {
     worker_.submit([this, user = std::move(user), dropped] {
         if (dropped == Dropped::yes) drop(user);
-        if (verifiers_.erase(hex_of(user)) > 0) save();
+        arrivals_.erase(user);
+        const auto removed = verifiers_.extract(hex_of(user));
+        if (!removed) return;
+        if (removed.mapped().fingerprint.empty() && removed.mapped().checked)
+            withdrawn_[user] = removed.mapped().checked;
+        save();
     });
 }
 
@@ -166,41 +214,50 @@ Task<bool> LoginVerifiers::matches(cluster::LoginPtr login) {
 }
 
 Task<bool> LoginVerifiers::is_empty() {
-    return worker_.run([this] { return verifiers_.empty() && users_.empty(); });
+    return worker_.run(
+        [this] { return verifiers_.empty() && users_.empty() && arrivals_.empty() && withdrawn_.empty(); });
 }
 
 void LoginVerifiers::drop(const std::string& user) {
     if (users_.erase(user) > 0) dropped_.add(user);
 }
 
-void LoginVerifiers::follow_users(const Fingerprints& roles) {
+void LoginVerifiers::follow_users(const Roles& roles) {
     std::vector<std::string> gone;
     for (auto& [user, listing] : users_) {
-        const auto now = roles.contains(user) ? Listing::listed : Listing::unlisted;
+        const auto now = roles.hashes.contains(user) ? Listing::listed : Listing::unlisted;
         if (std::exchange(listing, now) == Listing::listed && now == Listing::unlisted) gone.push_back(user);
     }
     for (const auto& user : gone) drop(user);
 }
 
-bool LoginVerifiers::follow_role(Verifier& verifier, const std::string* fingerprint) {
-    // Only a login can tell about a user that was never listed.
-    if (fingerprint == nullptr) return verifier.checked && verifier.candidate.empty() && verifier.fingerprint.empty();
-    if (!verifier.fingerprint.empty()) return verifier.is_confirmed = verifier.fingerprint == *fingerprint;
-    verifier.is_candidate_stable = std::exchange(verifier.candidate, *fingerprint) == *fingerprint;
-    return verifier.checked != nullptr;
+bool LoginVerifiers::follow_role(Verifier& verifier, const std::string* hash, const Roles& roles) {
+    // Only a login can tell about a user of a directory service.
+    if (hash == nullptr) return !roles.is_complete && verifier.checked && verifier.fingerprint.empty();
+    if (!verifier.fingerprint.empty()) return verifier.is_confirmed = verifier.fingerprint == fingerprint_of(*hash);
+    if (!verifier.checked) return false;
+    const auto is_current = has_password(*verifier.checked, *hash);
+    if (is_current == true) verifier.fingerprint = fingerprint_of(*hash);
+    return is_current.value_or(true);
 }
 
-Task<std::vector<cluster::LoginPtr>> LoginVerifiers::review(std::optional<Fingerprints> roles, std::size_t most) {
-    return worker_.run([this, roles = std::move(roles), most] {
-        if (roles) follow_users(*roles);
-        Fingerprints by_hex;
-        for (const auto& [user, fingerprint] : roles.value_or(Fingerprints())) by_hex[hex_of(user)] = fingerprint;
+Task<std::vector<cluster::LoginPtr>> LoginVerifiers::review(std::optional<Roles> roles, std::uint64_t arrivals,
+                                                            std::size_t most) {
+    return worker_.run([this, roles = std::move(roles), arrivals, most] {
+        for (auto& [user, waiting] : arrivals_) {
+            for (; !waiting.empty() && waiting.front().number <= arrivals; waiting.erase(waiting.begin()))
+                admit(waiting.front().login, roles);
+        }
+        std::erase_if(arrivals_, [](const auto& one) { return one.second.empty(); });
+        std::map<std::string, const std::string*> by_hex;
+        if (roles) {
+            follow_users(*roles);
+            for (const auto& [user, hash] : roles->hashes) by_hex[hex_of(user)] = &hash;
+        }
         std::vector<Verifier*> open;
         for (auto next = verifiers_.begin(); next != verifiers_.end();) {
             auto& verifier = next->second;
-            const auto role = by_hex.find(next->first);
-            const bool stays = roles ? follow_role(verifier, role == by_hex.end() ? nullptr : &role->second)
-                                     : verifier.checked != nullptr;
+            const bool stays = roles ? follow_role(verifier, by_hex[next->first], *roles) : verifier.checked != nullptr;
             if (stays && (!roles || verifier.fingerprint.empty())) open.push_back(&verifier);
             next = stays ? std::next(next) : verifiers_.erase(next);
         }
@@ -212,6 +269,9 @@ Task<std::vector<cluster::LoginPtr>> LoginVerifiers::review(std::optional<Finger
             verifier->turn = ++turns_;
             logins.push_back(verifier->checked);
         }
+        for (const auto& [user, login] : withdrawn_) {
+            if (logins.size() < most) logins.push_back(login);
+        }
         return logins;
     });
 }
@@ -221,7 +281,6 @@ void LoginVerifiers::confirm(cluster::LoginPtr login) {
         const auto found = verifiers_.find(hex_of(login->user));
         if (found == verifiers_.end() || found->second.checked != login) return;
         found->second.is_confirmed = true;
-        if (found->second.is_candidate_stable) found->second.fingerprint = found->second.candidate;
     });
 }
 
@@ -230,6 +289,13 @@ Task<Unit> LoginVerifiers::set_watch(Watch watch) {
         watch_ = watch;
         if (!verifiers_.empty()) save();
         return Unit{};
+    });
+}
+
+void LoginVerifiers::store_rules(std::string encoded) {
+    worker_.submit([this, encoded = std::move(encoded)] {
+        if (const auto stored = write(kRulesFile, encoded); !stored)
+            log_.warn("cannot store the CIDR rules for use in an outage", {kv("error", stored.error())});
     });
 }
 

@@ -3,9 +3,8 @@
 #include <utility>
 #include <vector>
 
-#include <openssl/sha.h>
-
 #include "cluster/stored_roles.h"
+#include "proxy/client/cidr_rules.h"
 
 namespace penumbra::proxy {
 
@@ -17,15 +16,10 @@ Deadline round_deadline() {
     return Deadline::in(Shard::here().clock(), Seconds(2));
 }
 
-std::string fingerprint_of(const cluster::StoredRole& role) {
-    std::array<Byte, SHA256_DIGEST_LENGTH> digest{};
-    SHA256(bytes_of(role.hash).data(), role.hash.size(), digest.data());
-    return to_hex(digest);
-}
-
 }  // namespace
 
 Task<void> LoginWatch::start() {
+    context_.restricted_roles->restore(verifiers_.rules_at_start());
     co_await poll();
     gate_.spawn(run());
 }
@@ -39,67 +33,70 @@ Task<void> LoginWatch::stop() {
 }
 
 Task<void> LoginWatch::run() {
-    for (;;) {
-        // A cluster sends no event for a role change.
-        co_await sleep(kInterval, &stop_);
+    // A cluster sends no event for a role change.
+    for (auto due = Deadline::in(Shard::here().clock(), kInterval);;) {
+        co_await verifiers_.arrived().wait(arrivals_seen_, due, &stop_);
         if (stop_.requested()) break;
-        co_await poll();
+        if (due.passed(Shard::here().clock().now())) {
+            co_await poll();
+            due = Deadline::in(Shard::here().clock(), kInterval);
+        } else {
+            co_await review_verifiers(0);
+        }
     }
 }
 
 Task<void> LoginWatch::poll() {
     for (const auto side : routing::kSides) co_await read_restrictions(side);
+    verifiers_.store_rules(context_.restricted_roles->encode());
     const bool is_up = context_.cluster(login_side_).is_connected();
     const bool is_empty = co_await verifiers_.is_empty();
-    if (is_up && !is_empty) co_await review_verifiers();
+    if (!is_empty) co_await review_verifiers(kLoginsPerRound);
     co_await verifiers_.set_watch(is_up ? LoginVerifiers::Watch::running : LoginVerifiers::Watch::outage);
 }
 
 Task<void> LoginWatch::read_restrictions(routing::Side side) {
-    auto& cluster = context_.cluster(side);
+    const auto& server = context_.cluster(side);
     auto& retry_at = restrictions_retry_at_[static_cast<std::size_t>(side)];
-    if (!cluster.is_connected() || !cluster.authenticator() || Shard::here().now() < retry_at) co_return;
-    const auto session = cluster.session();
-    auto roles =
-        co_await cluster::read_restricted_roles(session.get(), cluster::Restriction::cidr_groups, round_deadline());
-    if (roles) {
-        context_.restricted_roles->set(side, std::move(roles).value());
-    } else if (cluster::is_unauthorized(roles.error())) {
+    if (!server.is_connected() || !server.authenticator() || Shard::here().now() < retry_at) co_return;
+    const auto read = co_await read_cidr_rules(&context_, side, round_deadline());
+    if (!read) {
+        log_.debug("CIDR rules were not read; the last ones stay", {kv("cluster", side), kv("error", read.error())});
+    } else if (read.value() == RulesRead::needlessly_denied) {
         retry_at = Shard::here().now() + kPauseAfterRefusal;
-        log_.limited(refusal_limit_, Shard::here().now())
-            .warn("CIDR rules cannot be read, so they see only the proxy's address; `penumbra check` has the GRANT",
-                  {kv("cluster", side)});
-    } else {
-        log_.debug("CIDR rules were not read; the last ones stay", {kv("cluster", side), kv("error", roles.error())});
+    } else if (const auto denial = context_.restricted_roles->denial(side); !denial.empty()) {
+        log_.limited(refusal_limit_, Shard::here().now()).error("a permission is missing", {kv("error", denial)});
     }
 }
 
-Task<Result<std::optional<LoginVerifiers::Fingerprints>>> LoginWatch::read_fingerprints() {
-    std::optional<LoginVerifiers::Fingerprints> fingerprints;
-    if (Shard::here().now() < roles_retry_at_) co_return fingerprints;
-    const auto session = context_.cluster(login_side_).session();
+Task<Result<std::optional<LoginVerifiers::Roles>>> LoginWatch::read_roles() {
+    std::optional<LoginVerifiers::Roles> found;
+    if (Shard::here().now() < roles_retry_at_) co_return found;
+    auto& server = context_.cluster(login_side_);
+    const auto session = server.session();
     const auto roles = co_await cluster::read_stored_roles(session.get(), round_deadline());
-    if (!roles && !cluster::is_unauthorized(roles.error()) && roles.error().code != Errc::not_found)
+    if (!roles && !cluster::lacks_permission(roles.error()) && roles.error().code != Errc::not_found)
         co_return fail(roles.error());
     if (!roles) {
         roles_retry_at_ = Shard::here().now() + kPauseAfterRefusal;
-        co_return fingerprints;
+        co_return found;
     }
-    fingerprints.emplace();
+    found.emplace().is_complete = server.authenticator().value_or("").contains("Password");
     for (const auto& [name, role] : roles.value()) {
-        // A role without a hash has its password in a directory service, which only a login can ask.
-        if (role.can_login) (*fingerprints)[name] = role.hash.empty() ? "" : fingerprint_of(role);
+        if (role.can_login) found->hashes[name] = role.hash;
     }
-    co_return fingerprints;
+    co_return found;
 }
 
-Task<void> LoginWatch::review_verifiers() {
-    auto roles = co_await read_fingerprints();
+Task<void> LoginWatch::review_verifiers(std::size_t most) {
+    arrivals_seen_ = verifiers_.arrived().version();
+    if (!context_.cluster(login_side_).is_connected()) co_return;
+    auto roles = co_await read_roles();
     if (!roles) {
         log_.debug("the roles were not read; cached logins stay as they are", {kv("error", roles.error())});
         co_return;
     }
-    const auto logins = co_await verifiers_.review(std::move(roles).value(), kLoginsPerRound);
+    const auto logins = co_await verifiers_.review(std::move(roles).value(), arrivals_seen_, most);
     std::vector<Task<Unit>> checks;
     checks.reserve(logins.size());
     for (const auto& login : logins) checks.push_back(check_login(login));

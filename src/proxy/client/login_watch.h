@@ -29,9 +29,10 @@ class LoginWatch {
     Task<void> run();
     Task<void> poll();
     Task<void> read_restrictions(routing::Side side);
-    Task<void> review_verifiers();
+    /// The cluster checks up to `most` logins again.
+    Task<void> review_verifiers(std::size_t most);
     /// Nothing if Penumbra's user cannot read the roles.
-    Task<Result<std::optional<LoginVerifiers::Fingerprints>>> read_fingerprints();
+    Task<Result<std::optional<LoginVerifiers::Roles>>> read_roles();
     Task<Unit> check_login(cluster::LoginPtr login);
 
     ProxyContext& context_;
@@ -40,7 +41,8 @@ class LoginWatch {
     /// A refused read is repeated seldom, because it ends up in the cluster's audit log.
     std::array<SteadyTime, 2> restrictions_retry_at_{};
     SteadyTime roles_retry_at_{};
-    LogLimit refusal_limit_{std::chrono::hours(24)};
+    std::uint64_t arrivals_seen_ = 0;  ///< the version of LoginVerifiers::arrived() when the last review began
+    LogLimit refusal_limit_{std::chrono::minutes(10)};
     Log log_{"proxy"};
     Gate gate_;
     StopSignal stop_;

@@ -1,4 +1,4 @@
-penumbra_sim_library(cluster sim_store penumbra_runtime)
+penumbra_sim_library(cluster sim_store penumbra_runtime crypt)
 
 # The program has the library's usual name, so its target needs another.
 add_executable(sim_cluster_program main.cc)

@@ -190,6 +190,14 @@ void Cluster::set_login_time(Nanos duration) {
     state_->login_time = duration;
 }
 
+void Cluster::begin_login_cache() {
+    state_->cached_logins = state_->roles;
+}
+
+void Cluster::end_login_cache() {
+    state_->cached_logins.reset();
+}
+
 std::size_t Cluster::logins() const {
     return state_->logins;
 }

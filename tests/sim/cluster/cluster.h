@@ -64,6 +64,9 @@ class Cluster {
 
     /// Every response to a password takes this long.
     void set_login_time(Nanos duration);
+    /// Until end_login_cache(), clients log in as the roles are now. Cassandra does so for `credentials_validity`.
+    void begin_login_cache();
+    void end_login_cache();
     /// How many passwords the nodes have checked.
     std::size_t logins() const;
 

@@ -74,6 +74,103 @@ TEST(WithdrawnAccess, EveryProxyNoticesAChangeOnTheCluster) {
     }
 }
 
+TEST(WithdrawnAccess, ALoginThatOnlyTheServersCacheAcceptsIsNotCached) {
+    for (const auto* const change : {"DROP ROLE reader", "ALTER ROLE reader WITH PASSWORD = 'other'"}) {
+        for (const auto pause : {Seconds(0), Seconds(60)}) {
+            Scenario::play({"logins", "open_target"}, [change, pause](Scenario& scenario) {
+                begin_with_cached_logins(scenario);
+                scenario.world().site(Side::source).cluster().begin_login_cache();
+                EXPECT_EQ(outcome_for(scenario.world(), kAdmin, change), "ok");
+                EXPECT_THAT(reads_of(scenario, kReader), Each("ok")) << "the source still accepts it";
+                std::this_thread::sleep_for(pause);
+                lose_source(scenario);
+                expect_only_the_writer_logs_in(scenario);
+            });
+        }
+    }
+}
+
+TEST(WithdrawnAccess, AnOldPasswordIsNotCachedWhereItIsSeenFirstAfterTheChange) {
+    Scenario::play({"logins", "open_target", "fleet"}, [](Scenario& scenario) {
+        auto& source = scenario.world().site(Side::source);
+        source.execute("GRANT MODIFY ON ALL KEYSPACES TO " + kReader);
+        scenario.begin("acme", Phase::target_primary);
+        source.cluster().begin_login_cache();
+        source.execute("ALTER ROLE reader WITH PASSWORD = 'other'");
+        for (const auto& user : {kWriter, kReader}) EXPECT_THAT(reads_of(scenario, user), Each("ok"));
+        std::this_thread::sleep_for(Seconds(30));
+        lose_source(scenario);
+        expect_only_the_writer_logs_in(scenario);
+    });
+}
+
+TEST(WithdrawnAccess, WithoutTheRolesAPasswordThatWasChangedThroughTheProxyIsNotCachedAgain) {
+    for (const bool is_set_again : {false, true}) {
+        Scenario::play({"logins", "open_target"}, [is_set_again](Scenario& scenario) {
+            auto& source = scenario.world().site(Side::source);
+            source.execute("GRANT MODIFY ON ALL KEYSPACES TO " + kReader);
+            scenario.begin("acme", Phase::target_primary);
+            for (const auto& keyspace : kKeyspaces)
+                source.execute(fmt::format("GRANT ALL PERMISSIONS ON KEYSPACE {} TO {}", keyspace, kOwnUser));
+            source.execute("ALTER ROLE " + kOwnUser + " WITH SUPERUSER = false");
+            for (const auto& user : {kWriter, kReader}) EXPECT_THAT(reads_of(scenario, user), Each("ok"));
+            source.cluster().begin_login_cache();
+            EXPECT_EQ(outcome_for(scenario.world(), kAdmin, "ALTER ROLE reader WITH PASSWORD = 'other'"), "ok");
+            EXPECT_THAT(reads_of(scenario, kReader), Each("ok"));
+            if (is_set_again) {
+                source.cluster().end_login_cache();
+                std::this_thread::sleep_for(Seconds(6));
+                source.execute(fmt::format("ALTER ROLE reader WITH PASSWORD = '{}'", kFirstPassword));
+                EXPECT_THAT(reads_of(scenario, kReader), Each("ok"));
+            }
+            std::this_thread::sleep_for(Seconds(20));
+            lose_source(scenario);
+            EXPECT_THAT(reads_of(scenario, kWriter), Each("ok"));
+            EXPECT_THAT(reads_of(scenario, kReader), Each(HasSubstr(is_set_again ? "ok" : "bad_credentials")));
+        });
+    }
+}
+
+TEST(WithdrawnAccess, CidrRulesThatCannotBeReadLetNobodyIn) {
+    Scenario::play({"logins", "open_target", "from_5_0"}, [](Scenario& scenario) {
+        auto& source = scenario.world().site(Side::source);
+        const auto* const grant = "GRANT SELECT ON TABLE system_auth.cidr_permissions TO penumbra";
+        source.execute("ALTER ROLE " + kOwnUser + " WITH SUPERUSER = false");
+        std::this_thread::sleep_for(Seconds(6));
+        EXPECT_THAT(reads_of(scenario, kReader), Each(HasSubstr(grant)));
+        for (const auto* const verb : {"status", "check"})
+            EXPECT_THAT(scenario.deployment().run({verb}, Seconds(60)).output,
+                        HasSubstr("system_auth.cidr_permissions"))
+                << verb;
+
+        source.execute(grant);
+        std::this_thread::sleep_for(Seconds(6));
+        EXPECT_THAT(reads_of(scenario, kReader), Each("ok"));
+
+        source.execute("GRANT SELECT ON TABLE system_views.settings TO penumbra");
+        source.execute("REVOKE SELECT ON TABLE system_auth.cidr_permissions FROM penumbra");
+        std::this_thread::sleep_for(Seconds(6));
+        EXPECT_THAT(reads_of(scenario, kReader), Each("ok")) << "the settings show that it enforces no rules";
+    });
+}
+
+TEST(WithdrawnAccess, AnOutageAndARestartChangeNothingAboutCidrRules) {
+    for (const bool is_denied : {false, true}) {
+        Scenario::play({"logins", "open_target", "from_5_0"}, [is_denied](Scenario& scenario) {
+            begin_with_cached_logins(scenario);
+            if (is_denied) scenario.world().site(Side::source).execute("ALTER ROLE penumbra WITH SUPERUSER = false");
+            std::this_thread::sleep_for(Seconds(6));
+            lose_source(scenario);
+            const auto* const outcome = is_denied ? "cannot read the CIDR rules" : "ok";
+            EXPECT_THAT(reads_of(scenario, kWriter), Each(HasSubstr(outcome)));
+            stop_proxies(scenario);
+            scenario.deployment().start_all();
+            Scenario::await(outcome, Seconds(60),
+                            [&] { return testing::Value(reads_of(scenario, kWriter), Each(HasSubstr(outcome))); });
+        });
+    }
+}
+
 TEST(WithdrawnAccess, TheClientsOfADroppedRoleLoseATargetWithoutPasswords) {
     for (const bool is_direct : {false, true}) {
         Scenario::play({"logins", "open_target"}, [is_direct](Scenario& scenario) {

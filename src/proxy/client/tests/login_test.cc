@@ -110,7 +110,7 @@ TEST(Login, AClientWithoutALoginSeesAndChangesNoRolesAsTheConfiguredUser) {
 TEST(Login, ARoleWithACidrRuleLogsInOnlyIfTheOperatorAcceptsIt) {
     Logins logins;
     auto& restricted = *logins.world.context().restricted_roles;
-    restricted.set(Side::source, {"alice"});
+    restricted.set(Side::source, {.roles = {"alice"}});
     const auto client = logins.connect();
     EXPECT_EQ(Client::error(Logins::log_in(*client, "alice", "a")), ErrorCode::bad_credentials);
     EXPECT_EQ(Client::error(client->run(kInsert)), ErrorCode::protocol_error);

@@ -246,6 +246,7 @@ TEST_F(FilesUpgrade, LoginsWithoutConfirmationsStayUsable) {
     {
         proxy::LoginVerifiers verifiers(path());
         verifiers.remember(login);
+        loop.run<std::vector<cluster::LoginPtr>>([&] { return verifiers.review(std::nullopt, 1, 0); });
         loop.run<Unit>([&] { return verifiers.set_watch(proxy::LoginVerifiers::Watch::stopped); });
     }
     ASSERT_TRUE(start());

@@ -49,6 +49,7 @@ void add_settings(SystemRows& rows, const ClusterOptions& options) {
     add(options.release == Release::v4_1 ? "authenticator" : "authenticator.class_name", "PasswordAuthenticator");
     add(options.release == Release::v4_1 ? "authorizer" : "authorizer.class_name",
         options.has_authorizer() ? "CassandraAuthorizer" : "AllowAllAuthorizer");
+    if (options.release != Release::v4_1) add("cidr_authorizer.class_name", "AllowAllCIDRAuthorizer");
 }
 
 }  // namespace penumbra::sim::auth

@@ -1,11 +1,13 @@
 #include "sim/cluster/auth/roles.h"
 
 #include <algorithm>
+#include <memory>
+#include <utility>
 #include <vector>
 
-#include <fmt/ranges.h>
+#include <crypt.h>
+#include <fmt/format.h>
 
-#include "cql/protocol/md5.h"
 #include "sim/store/errors.h"
 
 namespace penumbra::sim::auth {
@@ -14,16 +16,24 @@ namespace {
 
 constexpr std::string_view kHashPrefix = "$2a$";
 constexpr std::size_t kSaltEnd = 29;
-constexpr std::size_t kHashSize = 60;
 
+/// A round has thousands of logins and few passwords, so each hash is computed once.
 std::string with_digest(std::string_view salt, std::string_view password) {
-    return fmt::format("{}{:02x}", salt, fmt::join(cql::md5({salt, password}), "")).substr(0, kHashSize);
+    static std::map<std::pair<std::string, std::string>, std::string> hashes;
+    const auto [place, is_new] = hashes.try_emplace({std::string(salt), std::string(password)});
+    if (is_new) {
+        const auto scratch = std::make_unique<crypt_data>();
+        const char* hash =
+            crypt_rn(place->first.second.c_str(), place->first.first.c_str(), scratch.get(), sizeof(crypt_data));
+        place->second = hash != nullptr ? hash : "*";
+    }
+    return place->second;
 }
 
 }  // namespace
 
 std::string hash_password(std::string_view password, Ids& ids) {
-    return with_digest(fmt::format("{}10${:022x}", kHashPrefix, ids.random()), password);
+    return with_digest(fmt::format("{}04${:021x}.", kHashPrefix, ids.random()), password);
 }
 
 bool is_password_hash(std::string_view text) {

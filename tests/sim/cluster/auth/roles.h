@@ -22,7 +22,7 @@ struct Role {
     std::map<Resource, Permissions> grants = {};  ///< no entry is empty
 };
 
-/// A salted MD5 in the format of bcrypt. Every simulated cluster can check it.
+/// A bcrypt hash of the lowest cost. Every simulated cluster can check it.
 std::string hash_password(std::string_view password, Ids& ids);
 bool is_password_hash(std::string_view text);
 

@@ -119,7 +119,7 @@ Status Session::log_in(const cql::FrameView& frame) {
     const auto user = token.substr(first + 1, last - first - 1);
     ++cluster_.logins;
     current_.response.delay = cluster_.login_time;
-    TRY(cluster_.roles.log_in(user, token.substr(last + 1)));
+    TRY((cluster_.cached_logins ? *cluster_.cached_logins : cluster_.roles).log_in(user, token.substr(last + 1)));
     user_ = user;
     auto& shown = cluster_.nodes[node_].clients[client_];
     shown.stage = "ready";

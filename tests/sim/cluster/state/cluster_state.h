@@ -98,6 +98,7 @@ struct ClusterState {
     WordFaults<std::monostate> guardrails;
     Nanos login_time{};
     std::size_t logins = 0;
+    std::optional<auth::Roles> cached_logins;  ///< if set, it decides logins in place of `roles`
     Nanos build_time{};
     std::int64_t last_timestamp = 0;
 

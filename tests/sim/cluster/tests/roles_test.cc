@@ -43,7 +43,7 @@ TEST_F(Roles, ALoginRequiresThePresentPasswordAndTheRightToLogIn) {
 TEST_F(Roles, AnotherClusterAcceptsACopiedHash) {
     const auto row = list("SELECT salted_hash FROM system_auth.roles WHERE role = 'app'");
     const auto hash = row.substr(1, row.size() - 2);
-    EXPECT_THAT(hash, testing::StartsWith("'$2a$10$"));
+    EXPECT_THAT(hash, testing::StartsWith("'$2a$04$"));
     Cluster other(with_passwords(three_nodes(clock_, 2)));
     EXPECT_EQ(shown(other.execute("CREATE ROLE app WITH HASHED PASSWORD = 'one'")), "invalid");
     EXPECT_EQ(shown(other.execute("CREATE ROLE app WITH LOGIN = true AND HASHED PASSWORD = " + hash)), "");
