@@ -47,14 +47,6 @@ bool update_failovers(std::vector<control::Migration>& known, const std::vector<
 
 Result<std::unique_ptr<FleetNode>> FleetNode::open(const Settings& settings, const TlsLegs& tls,
                                                    control::StatePlace place) {
-    const bool proves_itself = !tls.proxies || tls.proxies->options().verify != TlsVerify::none;
-    if (tls.listen && !proves_itself && settings.proxies_tls.verify() != "none") {
-        return fail(
-            Errc::invalid_argument,
-            "--proxies-tls.ca: the proxies of a fleet exchange logins and data, so they must verify each other; give "
-            "the CA that signs their certificates");
-    }
-
     TRY(place.fleet_directory, storage::StateDirectory::open(place.directory));
     TRY(const auto self, member::member_id(*place.fleet_directory));
     return std::make_unique<FleetNode>(tls, std::move(place), self, settings.worker());

@@ -17,7 +17,7 @@ namespace penumbra::app {
 /// journal over while it follows. It also runs the splits that a leader leases to it. Control shard.
 class FleetNode {
   public:
-    /// Checks the TLS settings and locks the data directory. Requires check_combinations().
+    /// Locks the data directory. Requires check_combinations().
     static Result<std::unique_ptr<FleetNode>> open(const Settings& settings, const TlsLegs& tls,
                                                    control::StatePlace place);
     FleetNode(const TlsLegs& tls, control::StatePlace place, fleet::MemberId self, bool is_worker);

@@ -10,6 +10,7 @@
 #include "app/server.h"
 #include "app/settings/admin_tokens.h"
 #include "app/settings/login_map.h"
+#include "app/settings/weaker_links.h"
 #include "base/enum_names.h"
 #include "base/inject.h"
 #include "base/log_format.h"
@@ -53,8 +54,9 @@ void Server::reload(Settings& current, const Result<std::unique_ptr<Settings>>& 
                        {kv("error", access.error().what)});
         }
     }
-    if (!next) {
-        log_.error("the settings cannot be read again; all stay as they are", {kv("error", next.error().what)});
+    // A reload changes no link, but the next start would refuse these settings.
+    if (const auto valid = next ? check_links(*next.value()) : Status(fail(next.error())); !valid) {
+        log_.error("the settings cannot be read again; all stay as they are", {kv("error", valid.error().what)});
         return;
     }
     const auto changes = current.registry.adopt(next.value()->registry);

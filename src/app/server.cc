@@ -22,6 +22,7 @@
 #include "app/settings/combinations.h"
 #include "app/settings/keyspace_names.h"
 #include "app/settings/login_map.h"
+#include "app/settings/weaker_links.h"
 #include "base/capacities.h"
 #include "base/inject.h"
 #include "cql/ddl/datacenter_names.h"
@@ -87,6 +88,7 @@ Server::~Server() {
 
 Status Server::open_state() {
     TRY(place_, state_place(settings_.state(), settings_.data(), settings_.state_access, tls_.state));
+    TRY(check_links(settings_));
     TRY(check_combinations(settings_));
     place_.journal_is_lost = settings_.force();
     place_.retention = {settings_.job_retention(), settings_.audit_retention(), &clock_};
@@ -385,6 +387,7 @@ Task<Status> Server::start_workers() {
     prepared_ = std::make_unique<proxy::PreparedRegistry>(65536);
     prepared_store_ = std::make_unique<proxy::PreparedStore>(directory_, *prepared_);
     context_ = std::make_unique<proxy::ProxyContext>();
+    for (auto* view : {source_view_.get(), target_view_.get()}) view->show_denials_of(context_->restricted_roles);
     CO_TRY(context_->options.listen, listen_address(settings_));
     AWAIT_VALUE(context_->options.ring, look_up_ring());
     choose_names(context_->options);

@@ -51,7 +51,8 @@ def with_certificate(cluster):
 
 
 def tls_flags(cluster, side="source"):
-    return [f"--{side}-tls.{key}={cluster.tls[key]}" for key in ("ca", "cert", "key")]
+    files = [f"--{side}-tls.{key}={cluster.tls[key]}" for key in ("ca", "cert", "key")]
+    return [*files, "--accept-weaker-links=applications,target"]
 
 
 @pytest.fixture(scope="module")
@@ -169,7 +170,25 @@ def test_a_role_with_a_cidr_rule_is_refused_unless_accepted(penumbra, secured, c
     connect(process, auth_provider=READER)
     tenants.restart_with(process, "--accept-new-rights=office")
     assert connect(process, auth_provider=office).execute("SELECT key FROM system.local").one()
+    process.stop()
+
+    admin.execute("CREATE ROLE mover WITH LOGIN = true AND PASSWORD = 'secret'")
+    admin.execute("GRANT SELECT ON system_views.settings TO mover")
+    mover = ("--source-user", "mover", "--source-password", "secret")
+    process = penumbra(*mover, source=secured)
+    grant = "GRANT SELECT ON TABLE system_auth.cidr_permissions TO mover;"
+    assert grant in login_error(process, office) and grant in login_error(process, READER)
+    assert grant in process.cli("status")
+    admin.execute(grant)
+    eventually(lambda: "restricts office to CIDR groups" in login_error(process, office), "the rules are read")
+    connect(process, auth_provider=READER)
+    process.stop()
+
+    # Without its CIDR authorizer the cluster has no rules, so it needs no permission to read them.
+    admin.execute("REVOKE SELECT ON system_auth.cidr_permissions FROM mover")
     admin.execute("DROP ROLE office")
+    restart(secured, cidr_authorizer=None)
+    connect(penumbra(*mover, source=secured), auth_provider=READER)
 
 
 def test_a_target_with_passwords_and_no_authorizer_closes_the_gate(penumbra, secured, connect):

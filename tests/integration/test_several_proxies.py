@@ -114,6 +114,8 @@ def test_proxies_that_speak_tls_find_each_other(penumbra, connect, tmp_path, cli
     app = authority.issue("app")
     flags = ("--proxies", f"{ONE},{TWO}", "--listen-tls.cert", str(authority.home / "penumbra.pem"),
              "--listen-tls.key", str(authority.home / "penumbra.key"),
+             "--proxies-tls.ca", str(authority.ca), "--proxies-tls.server-name", "db.example",
+             "--proxies-tls.cert", str(app[0]), "--proxies-tls.key", str(app[1]),
              *(("--listen-tls.client-auth", client_auth, "--listen-tls.client-ca", str(authority.ca)) if client_auth != "none" else ()))
     one: Penumbra = penumbra(*flags)
     two: Penumbra = penumbra(*flags, address=TWO)
@@ -131,6 +133,6 @@ def test_a_proxy_that_cannot_be_asked_says_why(penumbra, tmp_path) -> None:
     authority, stranger = Authority(tmp_path / "ours", "Ours"), Authority(tmp_path / "theirs", "Theirs")
     authority.issue("penumbra", f"IP:{ONE}")
     tls = ("--listen-tls.cert", str(authority.home / "penumbra.pem"), "--listen-tls.key", str(authority.home / "penumbra.key"))
-    penumbra("--proxies", f"{ONE},{TWO}", *tls)
+    penumbra("--proxies", f"{ONE},{TWO}", "--proxies-tls.ca", str(authority.ca), *tls)
     two: Penumbra = penumbra("--proxies", f"{ONE},{TWO}", "--proxies-tls.ca", str(stranger.ca), *tls, address=TWO)
     eventually(lambda: "Add its CA to --proxies-tls.ca" in two.log_tail(), "the log names setting and remedy")

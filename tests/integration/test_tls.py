@@ -114,7 +114,7 @@ def refused(home: Path, contact_points: tuple[str, str], *flags: str) -> str:
     """What `penumbra serve` says when it ends because of these settings."""
     command = [str(binary()), "serve", "--source", contact_points[0], "--target", contact_points[1], "--listen",
                f"{OTHER_ADDRESS}:9042", "--admin", f"{OTHER_ADDRESS}:8080", "--state", str(home / "state"),
-               "--start-timeout", "3s", *flags]
+               "--start-timeout", "3s", "--accept-weaker-links=applications,target", *flags]
     done = subprocess.run(command, capture_output=True, text=True, timeout=60, check=False)
     assert done.returncode == 1, done.stderr
     return done.stderr.strip().splitlines()[-1]
@@ -221,8 +221,8 @@ def test_a_plain_client_at_the_tls_port(front: Penumbra) -> None:
 
 def test_a_tls_client_at_a_plain_port(clusters: tuple[CassandraCluster, CassandraCluster], authority: Authority,
                                       tmp_path: Path, dial: Dial, connect: Dial) -> None:
-    plain = Penumbra(tmp_path, *(each.contact_point for each in clusters), cluster_flags(clusters),
-                     address=OTHER_ADDRESS)
+    plain = Penumbra(tmp_path, *(each.contact_point for each in clusters),
+                     (*cluster_flags(clusters), "--accept-weaker-links=applications"), address=OTHER_ADDRESS)
     plain.start(60)
     try:
         with pytest.raises(NoHostAvailable, match="(?i)wrong.version.number"):
@@ -230,6 +230,46 @@ def test_a_tls_client_at_a_plain_port(clusters: tuple[CassandraCluster, Cassandr
         eventually(lambda: "uses TLS, but --listen does not. Set --listen-tls.cert and --listen-tls.key"
                    in plain.log.read_text(), "the log says why")
         assert connect(plain).execute("SELECT release_version FROM system.local").one()
+    finally:
+        plain.stop()
+
+
+def test_no_link_is_weaker_than_that_to_the_source(clusters: tuple[CassandraCluster, CassandraCluster],
+                                                   authority: Authority, tmp_path: Path) -> None:
+    """The cluster that requires a certificate is the source here."""
+    target, source = clusters
+    file = tmp_path / "penumbra.yaml"
+
+    def run(*words: str | Path) -> subprocess.CompletedProcess[str]:
+        return subprocess.run([binary(), *words], capture_output=True, text=True, timeout=60, check=False)
+    written = run("init", "--source", source.contact_point, "--target", target.contact_point, "--output", file,
+                  "--listen", f"{OTHER_ADDRESS}:9042", "--target-tls.ca", target.tls["ca"],
+                  *(f"--source-tls.{key}={source.tls[key]}" for key in ("ca", "cert", "key")))
+    checked, served = run("config", "check", file), run("serve", "--config", file)
+    assert [done.returncode for done in (written, checked, served)] == [0, 1, 1], written.stderr
+    for said in (written.stdout, checked.stderr, served.stderr):
+        assert "`listen-tls.client-auth: required`" in said and "`target-tls.cert: FILE`" in said
+
+    text = file.read_text().replace("#listen-tls.client-auth", "listen-tls.client-auth")
+    for name, path in (("listen-tls.cert", authority.home / "penumbra.pem"), ("listen-tls.client-ca", authority.ca),
+                       ("listen-tls.key", authority.home / "penumbra.key"),
+                       ("target-tls.cert", target.tls["cert"]), ("target-tls.key", target.tls["key"])):
+        text = text.replace(f"#{name}: FILE", f"{name}: {path}")
+    file.write_text(text)
+    completed = run("config", "check", file)
+    assert completed.returncode == 0, completed.stderr
+
+
+def test_a_reload_refuses_a_weaker_link(clusters: tuple[CassandraCluster, CassandraCluster], tmp_path: Path) -> None:
+    file = tmp_path / "links.yaml"
+    file.write_text("accept-weaker-links: [applications]\n")
+    plain = Penumbra(tmp_path, *(each.contact_point for each in clusters),
+                     (*cluster_flags(clusters), "--config", str(file)), address=OTHER_ADDRESS)
+    plain.start(60)
+    try:
+        file.write_text("accept-weaker-links: []\n")
+        os.kill(plain.pid, signal.SIGHUP)
+        eventually(lambda: "the link `applications` has less protection" in plain.log.read_text(), "the log says why")
     finally:
         plain.stop()
 

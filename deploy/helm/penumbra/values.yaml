@@ -24,6 +24,8 @@ source:
   # applies without a restart. For another user, name another Secret.
   credentialsSecret: ""
   tls:
+    # With it, the pods also require TLS in `tls`, `target.tls`, `etcd.tls` and `admin.tls`, except for the links that
+    # settings.accept-weaker-links lists.
     caSecret: ""              # a Secret with ca.crt: enables TLS and verifies the nodes' certificates
 
 # The cluster that tenants move to.

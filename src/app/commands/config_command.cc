@@ -19,6 +19,7 @@
 #include "app/settings/settings_page.h"
 #include "app/settings/settings_schema.h"
 #include "app/settings/tls_legs.h"
+#include "app/settings/weaker_links.h"
 #include "base/log.h"
 #include "config/describe.h"
 #include "config/settings_file.h"
@@ -158,6 +159,7 @@ Status check_settings(const Settings& settings) {
     see(check_live_settings(settings));
     if (!settings.live_config().empty()) see(read_again(settings));
     see(check_combinations(settings));
+    see(check_links(settings));
     see(routing::TenantColumns::make("", settings.tenant_rules()), "tenant-rules");
     const auto tls = TlsLegs::load(settings);
     see(tls);

@@ -16,6 +16,7 @@
 #include "app/commands/proposal.h"
 #include "app/commands/rights_warnings.h"
 #include "app/settings/bundle.h"
+#include "app/settings/weaker_links.h"
 #include "base/log.h"
 #include "base/output_file.h"
 #include "cli/text/json_view.h"
@@ -42,7 +43,8 @@ constexpr const char* kInitHelp =
     "  --target-password-file FILE\n\n"
     "Every other flag of `penumbra serve` works too, such as --source-tls.ca, and goes into the file. Unless you give\n"
     "them, init chooses --listen, --state, --map-datacenter and --tenant-column. A password from a flag or the\n"
-    "environment is stored in a file of its own. The clusters do not change.\n\n"
+    "environment is stored in a file of its own. If the source has TLS, init names the settings that the other links\n"
+    "still lack. The clusters do not change.\n\n"
     "Exit status: 0 the file is written; 1 it is not; 2 wrong usage.\n";
 
 /// The packaged service reads its settings here.
@@ -120,6 +122,12 @@ FileTexts compose_files(const Settings& settings, const Proposal& proposal, cons
         if (chosen != proposal.choices.end()) comment += " " + cli::printable(chosen->why);
         yaml += "\n" + config::yaml_entry(comment, name, value);
     }
+    for (const auto& link : weaker_links(settings)) {
+        yaml += fmt::format(
+            "\n# The source has TLS, so the link `{}` requires these, or its name in accept-weaker-links.\n",
+            link.name);
+        for (const auto& line : link.missing) yaml += fmt::format("#{}\n", line);
+    }
     return files;
 }
 
@@ -171,7 +179,13 @@ std::string describe_findings(const ClusterSurvey& source, const ClusterSurvey& 
 std::string next_commands(const Settings& settings, const std::filesystem::path& output, const FileTexts& files) {
     std::string written;
     for (const auto& [path, text] : files) written += " " + shell_word(path);
-    auto text = fmt::format("Wrote{}\n\nStart the server:\n", written);
+    auto text = fmt::format("Wrote{}\n\n", written);
+    if (const auto links = weaker_links(settings); !links.empty()) {
+        text += "The server does not start until you have completed the end of the settings file:\n";
+        for (const auto& link : links) text += fmt::format("  {}\n", link.describe());
+        text += "\n";
+    }
+    text += "Start the server:\n";
     text += output == kServiceFile ? fmt::format("  chown penumbra{}\n  systemctl enable --now penumbra\n", written)
                                    : fmt::format("  penumbra serve --config {}\n", shell_word(output));
     text += "\nThen, once the applications connect through Penumbra:\n";
@@ -212,7 +226,13 @@ Result<std::string> initialise(const Settings& given, const InitArguments& argum
     for (const auto& one : proposal.choices) flags.push_back(fmt::format("--{}={}", one.setting, one.value));
     Settings settings;
     TRY(settings.registry.load(flags));
-    TRY(check_settings(settings));
+    // Only the operator has certificates for the weaker links, so the file proposes their settings.
+    auto accepted = settings.accept_weaker_links();
+    for (const auto& link : weaker_links(settings)) accepted.emplace_back(link.name);
+    Settings completed;
+    TRY(completed.registry.load(flags));
+    completed.accept_weaker_links.set(std::move(accepted));
+    TRY(check_settings(completed));
     const auto files = compose_files(settings, proposal, arguments);
     TRY(write_files(files, arguments.overwrites));
     return describe_findings(source, target, proposal) + "\n" + next_commands(settings, arguments.output, files);

@@ -57,10 +57,12 @@ class CqlTenant final : public cli::RehearsedTenant {
         options.pool.cluster = "proxy's";
         options.pool.credentials = {place_.user, place_.password};
         options.contact_points = {at.value()};
-        if (!place_.ca.empty()) {
+        if (!place_.ca.empty() || !place_.certificate.empty() || !place_.key.empty()) {
             TlsOptions tls;
             tls.name = "cql-";
             tls.ca = place_.ca;
+            tls.certificate = place_.certificate;
+            tls.key = place_.key;
             TRY(options.pool.tls, TlsContext::make(TlsRole::client, std::move(tls)));
         }
         TRY(const auto tenant, cql::Uuid::parse(place_.tenant));

@@ -18,11 +18,6 @@ constexpr std::size_t kShortestToken = 16;
 
 constexpr std::string_view kForm = "{role: viewer or operator, token: SECRET}, or common-name instead of token";
 
-bool is_loopback(const Endpoint& at) {
-    const auto host = at.host();
-    return host.starts_with("127.") || host == "::1";
-}
-
 /// What stands behind a name.
 struct Entry {
     std::string role, token, common_name;
@@ -124,6 +119,11 @@ Result<admin::Access> admin_access(const Settings& settings) {
                                 settings.admin_tokens().native()));
     }
     return access;
+}
+
+bool is_loopback(const Endpoint& at) {
+    const auto host = at.host();
+    return host.starts_with("127.") || host == "::1";
 }
 
 }  // namespace penumbra::app

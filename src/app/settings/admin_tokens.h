@@ -3,6 +3,7 @@
 #include "admin/routes/access.h"
 #include "app/settings/settings.h"
 #include "base/result.h"
+#include "runtime/endpoint.h"
 
 namespace penumbra::app {
 
@@ -14,5 +15,7 @@ namespace penumbra::app {
 /// Errors name the file and the line. Without the file all who reach the address may do everything, and an address
 /// beyond loopback is an error. Blocks on the file; any thread.
 Result<admin::Access> admin_access(const Settings& settings);
+
+bool is_loopback(const Endpoint& at);
 
 }  // namespace penumbra::app

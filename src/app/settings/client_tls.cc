@@ -22,9 +22,7 @@ Result<TlsContextPtr> make_client_tls(const ClientTls& settings, const char* nam
     if (bundle) {
         TRY(use_bundle(*bundle, options));
     }
-    const bool wanted = settings.enabled() || !options.ca.empty() || !options.certificate.empty() ||
-                        !options.key.empty() || !options.server_name.empty() || options.verify != TlsVerify::full;
-    if (!wanted) return TlsContextPtr();
+    if (!bundle && !settings.is_on()) return TlsContextPtr();
     TRY(auto context, TlsContext::make(TlsRole::client, std::move(options)));
     return context;
 }

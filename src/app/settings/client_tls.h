@@ -34,6 +34,12 @@ struct ClientTls {
                       ""),
           key(registry, name + ".key", "PEM file of its key, without a passphrase.", ""),
           minimum(registry, name + ".minimum", "Minimum TLS version.", "1.2", {.choices = {"1.2", "1.3"}}) {}
+
+    bool is_on() const {
+        return enabled() || !ca().empty() || !certificate().empty() || !key().empty() || !server_name().empty() ||
+               verify() != "full";
+    }
+
     config::Setting<bool> enabled;
     config::Setting<std::filesystem::path> ca;
     config::Setting<std::string> verify, server_name;

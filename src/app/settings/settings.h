@@ -211,6 +211,12 @@ struct Settings {
                                             "Largest request accepted from an application.",
                                             16_MiB,
                                             {.min = 64_KiB, .max = 256_MiB}};
+    config::Setting<std::vector<std::string>> accept_weaker_links{
+        registry,
+        "accept-weaker-links",
+        "Links that may lack the TLS or the client certificate of the link to the source: applications, target, "
+        "proxies, etcd, admin. Otherwise Penumbra refuses to start.",
+        {}};
 
   private:
     Group listen_tls_group_{registry, "TLS to the applications"};
@@ -505,6 +511,8 @@ struct Settings {
                                  "Join the fleet only to copy and verify. The process serves no client and never "
                                  "leads. It requires fleet-address.",
                                  false};
+
+    bool has_other_proxies() const { return !proxies().empty() || !fleet_address().empty(); }
 
   private:
     Group operation_{registry, "Operation"};

@@ -25,21 +25,6 @@ Result<TlsContextPtr> port_tls(const Settings::ServerTls& settings, const char* 
     return context;
 }
 
-/// The other proxies speak to applications as we do, so they are asked in TLS where we listen in it. They are shown the
-/// certificate that we have, and theirs is not looked at: they are asked whether they are there and told nothing.
-Result<TlsContextPtr> proxies_tls(const Settings& settings, const TlsContextPtr& listen) {
-    TRY(auto context, make_client_tls(settings.proxies_tls, "proxies-tls"));
-    if (context || !listen) return context;
-    TlsOptions options;
-    options.name = "proxies-tls";
-    options.certificate = settings.listen_tls.certificate();
-    options.key = settings.listen_tls.key();
-    options.verify = TlsVerify::none;
-    options.minimum = tls_version(settings.listen_tls.minimum());
-    TRY(context, TlsContext::make(TlsRole::client, std::move(options)));
-    return context;
-}
-
 }  // namespace
 
 Result<TlsLegs> TlsLegs::load(const Settings& settings) {
@@ -51,8 +36,8 @@ Result<TlsLegs> TlsLegs::load(const Settings& settings) {
     if (etcd::is_etcd(settings.state())) {
         TRY(legs.state, make_client_tls(settings.state_access.tls, "state-tls"));
     }
-    if (!settings.proxies().empty() || !settings.fleet_address().empty()) {
-        TRY(legs.proxies, proxies_tls(settings, legs.listen));
+    if (settings.has_other_proxies()) {
+        TRY(legs.proxies, make_client_tls(settings.proxies_tls, "proxies-tls"));
     }
     return legs;
 }

@@ -116,7 +116,7 @@ struct Command {
     bool all_keys = false;
     bool delete_counters = false;
     // Of rehearse.
-    std::string cql, user, password_file, password, cql_ca;
+    std::string cql, user, password_file, password, cql_ca, cql_cert, cql_key;
     std::optional<Nanos> dwell;  ///< under load, before and after the phases change
     std::optional<Nanos> max_wait;
     bool clean = false;

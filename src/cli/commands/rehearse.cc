@@ -105,6 +105,8 @@ class Rehearsal {
         place.user = command_.user;
         place.password = command_.password;
         place.ca = command_.cql_ca;
+        place.certificate = command_.cql_cert;
+        place.key = command_.cql_key;
         place.keyspace = kKeyspace;
         place.tenant_column = text(status, "tenant_column");
         place.tenant = kTenant;

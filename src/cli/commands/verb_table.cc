@@ -88,6 +88,8 @@ const VerbRow kVerbs[] = {
       {"--user NAME", &Command::user, "A user who may create a keyspace, if the cluster requires a login"},
       {"--password-file FILE", &Command::password_file, "A file with the user's password"},
       {"--cql-ca FILE", &Command::cql_ca, "Use TLS, and verify the proxy's certificate with these CAs"},
+      {"--cql-cert FILE", &Command::cql_cert, "A client certificate, if the proxy requires one"},
+      {"--cql-key FILE", &Command::cql_key, "The key of that certificate"},
       {"--rate N", &Command::rate, "Requests per second (default: 500)", Range{1, 100000}},
       {"--dwell DURATION", &Command::dwell, "Time under load before and after the phases change (default: 2s)"},
       {"--max-wait DURATION", &Command::max_wait, "Exit status 1 if a request waits longer"},

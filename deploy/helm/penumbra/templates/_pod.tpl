@@ -108,6 +108,9 @@ spec:
         - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
         - {name: POD_IP, valueFrom: {fieldRef: {fieldPath: status.podIP}}}
         - {name: STATE, value: {{ include "penumbra.state" $root | quote }}}
+        {{- with and $isCheck (get ($values.settings | default dict) "accept-weaker-links") }}
+        - {name: WEAKER_LINKS, value: {{ join "," . | quote }}}
+        {{- end }}
         # For `kubectl exec ... -- penumbra status`: a user with exec permission can read the mounted tokens anyway.
         - {name: PENUMBRA_TOKEN_FILE, value: /penumbra/admin/operator}
         - name: PENUMBRA_ADMIN
