@@ -1,6 +1,7 @@
 #include "routing/scope.h"
 
 #include <algorithm>
+#include <set>
 
 #include <fmt/format.h>
 
@@ -32,10 +33,19 @@ bool glob(std::string_view pattern, std::string_view text) {
 }
 
 bool globs_meet(std::string_view a, std::string_view b) {
-    if (a.empty() && b.empty()) return true;
-    if (!a.empty() && a[0] == '*') return globs_meet(a.substr(1), b) || (!b.empty() && globs_meet(a, b.substr(1)));
-    if (!b.empty() && b[0] == '*') return globs_meet(a, b.substr(1)) || (!a.empty() && globs_meet(a.substr(1), b));
-    return !a.empty() && !b.empty() && a[0] == b[0] && globs_meet(a.substr(1), b.substr(1));
+    if (!a.contains('*')) return glob(b, a);
+    if (!b.contains('*')) return glob(a, b);
+    // The stars of each pattern can take the middle of the other, so only the ends must agree.
+    const auto head = std::min(a.find('*'), b.find('*'));
+    const auto tail = std::min(a.size() - a.rfind('*'), b.size() - b.rfind('*')) - 1;
+    return a.starts_with(b.substr(0, head)) && a.ends_with(b.substr(b.size() - tail));
+}
+
+bool share_a_tenant(const std::vector<std::string>& some, const std::vector<std::string>& others) {
+    // Most migrations have one tenant, and some have 100,000.
+    if (some.size() == 1) return std::ranges::contains(others, some.front());
+    const std::set<std::string_view> known(others.begin(), others.end());
+    return std::ranges::any_of(some, [&known](const auto& tenant) { return known.contains(tenant); });
 }
 
 }  // namespace
@@ -115,12 +125,7 @@ bool Scope::moves(const cql::Table& table, const TenantColumns& tenant_column) c
 }
 
 bool Scope::overlaps(const Scope& other) const {
-    if (!all_tenants() && !other.all_tenants()) {
-        const bool common = std::ranges::any_of(tenants, [&](const auto& tenant) {
-            return std::ranges::find(other.tenants, tenant) != other.tenants.end();
-        });
-        if (!common) return false;
-    }
+    if (!all_tenants() && !other.all_tenants() && !share_a_tenant(tenants, other.tenants)) return false;
     if (allow.empty() || other.allow.empty()) {
         // One covers everything but its deny list: they meet unless that list names the whole of the other's.
         const auto& wide = allow.empty() ? *this : other;

@@ -1,6 +1,7 @@
 #include "control/model/scope_edit.h"
 
 #include <algorithm>
+#include <set>
 
 #include <fmt/format.h>
 
@@ -19,10 +20,12 @@ Result<routing::Scope> ScopeEdit::after(routing::Scope scope) const {
     }
     if (tenants) scope.tenants = *tenants;
     scope.tenants.insert(scope.tenants.end(), add_tenants.begin(), add_tenants.end());
+    std::set<std::string> kept(scope.tenants.begin(), scope.tenants.end());
     for (const auto& tenant : remove_tenants) {
-        if (std::erase(scope.tenants, tenant) == 0)
+        if (kept.erase(tenant) == 0)
             return fail(Errc::invalid_argument, fmt::format("the migration has no tenant '{}'", tenant));
     }
+    std::erase_if(scope.tenants, [&kept](const std::string& tenant) { return !kept.contains(tenant); });
     if (!remove_tenants.empty() && scope.tenants.empty()) {
         return fail(Errc::invalid_argument,
                     "no tenant would be left, and a migration without tenants moves all of them; delete it instead");

@@ -94,6 +94,9 @@ TEST(Scope, OverlapsWhereARowCouldBelongToBoth) {
     EXPECT_TRUE(scope({kAcme}, {}).overlaps(scope({}, {})));
     EXPECT_FALSE(scope({}, {"a.*"}).overlaps(scope({}, {"b.*"})));
     EXPECT_TRUE(scope({}, {"a.*"}).overlaps(scope({}, {"*.t"})));
+    EXPECT_TRUE(scope({}, {"a.x*y"}).overlaps(scope({}, {"a.*z*"})));
+    EXPECT_FALSE(scope({}, {"a.********x"}).overlaps(scope({}, {"a.*" + std::string(200, 'y')})));
+    EXPECT_TRUE(scope({"1", "2"}, {}).overlaps(scope({"3", "2"}, {})));
     EXPECT_FALSE(scope({}, {}, {"a.*"}).overlaps(scope({}, {"a.*"})));
 }
 
