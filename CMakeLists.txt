@@ -34,8 +34,8 @@ if(PENUMBRA_TESTS)
 endif()
 
 # The layers of src/README.md, bottom first.
-foreach(module base runtime config metrics storage http etcd cql routing fleet cluster journal sync schema proxy control
-    upgrade member admin kube cli app)
+foreach(module base yaml runtime config metrics storage http etcd cql routing fleet cluster journal sync schema proxy
+    control upgrade member admin kube cli app)
   add_subdirectory(src/${module})
 endforeach()
 if(PENUMBRA_TESTS AND NOT PENUMBRA_SANITIZE AND NOT CMAKE_CROSSCOMPILING)

@@ -1,7 +1,7 @@
 penumbra_module(app COLD
-  USES base runtime storage http etcd config metrics cql routing cluster journal sync schema fleet proxy control upgrade member admin kube cli
+  USES base yaml runtime storage http etcd config metrics cql routing cluster journal sync schema fleet proxy control upgrade member admin kube cli
   FOLDERS process settings commands .
-  LIBS fmt::fmt yaml-cpp Boost::json minizip)
+  LIBS fmt::fmt Boost::json minizip)
 
 set(PENUMBRA_COMMIT "" CACHE STRING "Commit and date for --version, where the sources are no git repository")
 set(version_file ${CMAKE_CURRENT_BINARY_DIR}/version.cc)

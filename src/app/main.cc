@@ -1,7 +1,6 @@
 #include <cstdio>
 #include <cstdlib>
 #include <exception>
-#include <fstream>
 #include <iostream>
 #include <string>
 #include <vector>
@@ -51,9 +50,9 @@ int run(const std::vector<std::string>& args) {
     around.input = &std::cin;
     around.rehearse = app::make_rehearsed_tenant;
     if (const char* admin = std::getenv("PENUMBRA_ADMIN")) around.admin_variable = admin;
-    // Every verb starts here, so a missing file means no token. A server that requires one says so.
-    if (const char* file = std::getenv("PENUMBRA_TOKEN_FILE")) std::ifstream(file) >> around.token;
-    if (const char* token = std::getenv("PENUMBRA_TOKEN")) around.token = token;
+    if (const char* token = std::getenv("PENUMBRA_TOKEN")) around.token.text = token;
+    if (const char* file = std::getenv("PENUMBRA_TOKEN_FILE"); file && *file && around.token.text.empty())
+        around.token = cli::AdminToken::from_file(file);
     if (const char* ca = std::getenv("PENUMBRA_ADMIN_CA")) around.admin_tls.ca = ca;
     if (const char* certificate = std::getenv("PENUMBRA_ADMIN_CERT")) around.admin_tls.certificate = certificate;
     if (const char* key = std::getenv("PENUMBRA_ADMIN_KEY")) around.admin_tls.key = key;

@@ -9,6 +9,8 @@
 #include <boost/locale/encoding_utf.hpp>
 #include <fmt/format.h>
 
+#include "base/utf8.h"
+
 namespace penumbra {
 
 namespace {
@@ -83,11 +85,14 @@ std::size_t indent_of(std::string_view line) {
 /// Whether a line begins where none above it lets one begin: in the column of a line that it is beside, or further
 /// right below one that has no value yet.
 bool fits_nowhere(std::string_view text, int number) {
-    const auto indent = indent_of(line_of(text, number));
+    const auto line = line_of(text, number);
+    const auto indent = indent_of(line);
     if (indent == std::string_view::npos) return false;
     bool is_next = true;
-    for (int at = number - 1; at > 0; --at) {
-        const auto above = line_of(text, at);
+    for (std::string_view before(text.data(), line.data()); !before.empty();) {
+        before.remove_suffix(1);
+        const auto above = before.substr(before.rfind('\n') + 1);
+        before.remove_suffix(above.size());
         const auto start = indent_of(above);
         if (start == std::string_view::npos) continue;
         const auto count = [&](char c) { return std::ranges::count(above, c); };
@@ -97,7 +102,7 @@ bool fits_nowhere(std::string_view text, int number) {
         if (indent > key) return !is_next || above.find(": ") != std::string_view::npos;
         is_next = false;
     }
-    return true;
+    return !is_next;
 }
 
 std::optional<YamlSlip> slip_in(std::string_view text, int number) {
@@ -142,6 +147,15 @@ Result<std::string> decode_typed_text(std::string_view bytes, std::string_view n
         lines += text[at] == '\r' ? '\n' : text[at];
     }
     return lines;
+}
+
+std::optional<std::size_t> find_foreign_byte(std::string_view text) {
+    for (std::size_t at = 0; at < text.size();) {
+        const auto point = code_point_at(text, at);
+        if (!point.valid || point.value == 0) return at;
+        at += point.length;
+    }
+    return std::nullopt;
 }
 
 std::optional<std::string_view> look_alike(std::string_view text) {

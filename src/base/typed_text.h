@@ -14,6 +14,9 @@ namespace penumbra {
 /// `name` is for the message when the bytes are not what their mark claims.
 Result<std::string> decode_typed_text(std::string_view bytes, std::string_view name);
 
+/// The offset of the first byte that is NUL or not UTF-8.
+std::optional<std::size_t> find_foreign_byte(std::string_view text);
+
 /// Without its end; `number` is from 1. Empty past the last line.
 std::string_view line_of(std::string_view text, int number);
 

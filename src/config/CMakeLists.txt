@@ -1,1 +1,1 @@
-penumbra_module(config COLD USES base LIBS fmt::fmt yaml-cpp CLI11::CLI11)
+penumbra_module(config COLD USES base yaml LIBS fmt::fmt CLI11::CLI11)

@@ -8,8 +8,10 @@
 
 #include <boost/algorithm/string/case_conv.hpp>
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "base/assert.h"
+#include "base/input_file.h"
 #include "config/codec.h"
 #include "config/flags.h"
 #include "config/settings_file.h"
@@ -101,7 +103,7 @@ Status Registry::set(std::string_view name, std::string_view text, std::string o
     const auto named = named_by(name);
     ASSERT(named.setting != nullptr);
     if (named.in_file) {
-        TRY(const auto secret, read_secret_file(text));
+        TRY(const auto secret, read_secret_file(text, {.is_read_again = true}));
         TRY(named.setting->assign(secret));
     } else if (const auto assigned = named.setting->assign(text); !assigned) {
         // Only choices can refuse a text. They are declared in lower case, and people write LOCAL_QUORUM.
@@ -114,12 +116,16 @@ Status Registry::set(std::string_view name, std::string_view text, std::string o
 
 Status Registry::read_yaml(std::string_view text, std::string_view file_name) {
     TRY(const auto entries, read_entries(text, file_name));
-    std::string problems;
-    const auto wrong = [&](std::string_view what) {
-        problems += fmt::format("{}{}", problems.empty() ? "" : "\n", what);
-    };
+    // The search for the nearest name is slow, and a wrong file may have thousands of unknown ones.
+    constexpr std::size_t kMostProblems = 20;
+    std::vector<std::string> problems;
+    const auto wrong = [&](std::string what) { problems.push_back(std::move(what)); };
     std::map<const AnySetting*, int> seen;
     for (const auto& entry : entries) {
+        if (problems.size() == kMostProblems) {
+            wrong(fmt::format("{}:{}: the rest of the file is not checked", file_name, entry.line));
+            break;
+        }
         const auto at = [&](int column) { return fmt::format("{}:{}:{}", file_name, entry.line, column); };
         const auto named = named_by(entry.name);
         if (!named.setting) {
@@ -138,7 +144,7 @@ Status Registry::read_yaml(std::string_view text, std::string_view file_name) {
         if (const auto done = set(entry.name, entry.text, fmt::format("{}:{}", file_name, entry.line)); !done)
             wrong(fmt::format("{}: {}: {}", at(entry.column), entry.name, done.error().what));
     }
-    if (!problems.empty()) return fail(Errc::invalid_argument, problems);
+    if (!problems.empty()) return fail(Errc::invalid_argument, fmt::to_string(fmt::join(problems, "\n")));
     return ok();
 }
 
@@ -162,7 +168,7 @@ Status Registry::load(const std::vector<std::string>& flags) {
         if (name == "config") file = value;
     }
     if (!file.empty()) {
-        TRY(const auto text, read_text_file(file));
+        TRY(const auto text, read_settings_file(file));
         TRY(read_yaml(text, file));
     }
     TRY(read_environment());

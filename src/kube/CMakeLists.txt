@@ -1,7 +1,7 @@
 penumbra_module(kube COLD
-  USES base
+  USES base yaml
   FOLDERS yaml model validate convert plan manifests .
-  LIBS yaml-cpp fmt::fmt CLI11::CLI11)
+  LIBS fmt::fmt CLI11::CLI11)
 
 # The price files ship inside the program, so that `penumbra plan` works without one; --prices replaces them.
 foreach(cloud aws-us-east-1 gcp-us-west1 azure-eastus)

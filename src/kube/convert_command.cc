@@ -7,6 +7,7 @@
 #include <CLI/CLI.hpp>
 #include <fmt/format.h>
 
+#include "base/input_file.h"
 #include "base/output_file.h"
 #include "base/plural.h"
 #include "kube/command.h"
@@ -17,7 +18,6 @@
 #include "kube/model/cloud.h"
 #include "kube/plan/prices.h"
 #include "kube/validate/rules.h"
-#include "kube/yaml/files.h"
 #include "kube/yaml/quantity.h"
 #include "kube/yaml/yaml.h"
 
@@ -260,7 +260,7 @@ int convert(Arguments& a, std::span<const std::string_view> args, std::istream& 
     std::vector<Input> inputs;
     bool failed = false;
     for (const auto& file : a.files) {
-        auto text = read_file(file, in);
+        auto text = read_typed_file(file, {.standard_input = &in});
         if (!text) {
             err << "penumbra convert: " << text.error().what << "\n";
             return static_cast<int>(Exit::io);

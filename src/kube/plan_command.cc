@@ -9,12 +9,12 @@
 #include <CLI/CLI.hpp>
 #include <fmt/format.h>
 
+#include "base/input_file.h"
 #include "base/output_file.h"
 #include "kube/command.h"
 #include "kube/plan/measured.h"
 #include "kube/plan/plan.h"
 #include "kube/validate/validate.h"
-#include "kube/yaml/files.h"
 #include "kube/yaml/yaml.h"
 
 namespace penumbra::kube {
@@ -207,7 +207,7 @@ class Collector {
     /// The options of --input, below those of the command line. First of all, since they choose the prices too.
     Status read_input_file() {
         if (a_.input_file.empty()) return ok();
-        TRY(auto text, read_file(a_.input_file, in_));
+        TRY(auto text, read_typed_file(a_.input_file, {.standard_input = &in_}));
         Diagnostics problems(a_.input_file);
         const auto documents = read_yaml(text, problems);
         if (problems.errors() == 0 && (documents.size() != 1 || !documents[0].root.is_map()))
@@ -251,7 +251,7 @@ class Collector {
     /// so.
     Status manifests() {
         for (const auto& file : a_.files) {
-            TRY(auto text, read_file(file, in_));
+            TRY(auto text, read_typed_file(file, {.standard_input = &in_}));
             auto input = read_input(file, std::move(text));
             if (input.diagnostics.errors() > 0) return fail(Errc::malformed, input.diagnostics.render(input.source));
             validate(input);
@@ -292,8 +292,8 @@ class Collector {
             if (a_.metrics.size() != 2)
                 return fail(Errc::invalid_argument,
                             "--metrics: give two scrapes, the earlier one first, and --interval");
-            TRY(auto before, read_file(a_.metrics[0], in_));
-            TRY(auto after, read_file(a_.metrics[1], in_));
+            TRY(auto before, read_typed_file(a_.metrics[0], {.standard_input = &in_}));
+            TRY(auto after, read_typed_file(a_.metrics[1], {.standard_input = &in_}));
             TRY(auto seconds, decimal("interval", 0, 0, 1e9));
             TRY(auto measured, load_from_metrics(before, after, seconds));
             const auto from = fmt::format("proxy metrics over {} s", number(seconds));
@@ -318,7 +318,7 @@ class Collector {
         if (a_.nodetool.empty()) return ok();
         std::vector<std::string> texts;
         for (const auto& file : a_.nodetool) {
-            TRY(auto text, read_file(file, in_));
+            TRY(auto text, read_typed_file(file, {.standard_input = &in_}));
             texts.push_back(std::move(text));
         }
         TRY(auto measured, load_from_nodetool(texts));

@@ -4,8 +4,8 @@
 #include <cerrno>
 #include <cstring>
 #include <ctime>
-#include <fstream>
 #include <iterator>
+#include <system_error>
 
 #include <fmt/format.h>
 #include <openssl/err.h>
@@ -14,6 +14,7 @@
 #include <openssl/x509.h>
 #include <sys/stat.h>
 
+#include "base/input_file.h"
 #include "runtime/tls_flag.h"
 
 namespace penumbra {
@@ -50,12 +51,10 @@ struct PemFile {
     }
     Result<std::string> read() const {
         if (!options.archive.empty()) return options.unpack(options.archive, path);
-        errno = 0;
-        std::ifstream in(path, std::ios::binary);
-        std::string text{std::istreambuf_iterator<char>(in), {}};
-        if (!in.is_open() || in.bad() || (in.fail() && text.empty() && errno != 0))
-            return fail(error(fmt::format("cannot read it: {}", std::strerror(errno))));
-        return text;
+        auto text = read_typed_file(path);
+        if (text) return text;
+        if (text.error().code != Errc::io) return fail(text.error().in(flag));
+        return fail(error("cannot read it: " + std::generic_category().message(text.error().detail)));
     }
 };
 

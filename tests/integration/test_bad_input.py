@@ -279,7 +279,7 @@ def test_files_that_are_wrong(serve: Serve, tmp_path: Path) -> None:
     says(with_file("log-level: info\n\ntenant-colunm: x\n"), 2, f"{file}:3", "tenant-colunm", "did you mean 'tenant-column'?")
     says(with_file("- a\n- b\n"), 2, str(file), "name: value")
     says(with_file("just words"), 2, str(file), "name: value")
-    says(with_file("a: [1, 2\nb: }"), 2, f"{file}:", "not YAML")
+    says(with_file("a: [1, 2\nb: }"), 2, f"{file}:", "not valid YAML")
     says(with_file("phase: nowhere\n"), 2, f"{file}:1", "phase", "nowhere", "source_only")
     says(with_file("shards: 1\nshards: 2\n"), 2, f"{file}:2", "shards", "line 1")
     says(serve("--config", str(tmp_path / "none.yaml")), 2, "none.yaml", "No such file")

@@ -55,7 +55,7 @@ std::string placed(const config::AnySetting* setting, const std::string& what) {
     const auto colon = origin.rfind(':');
     if (!setting || colon == std::string::npos) return what;  // a flag, the environment or a default
     const auto file = origin.substr(0, colon);
-    const auto text = config::read_text_file(file);
+    const auto text = config::read_settings_file(file);
     const auto entries = config::read_entries(text ? text.value() : std::string(), file);
     for (const auto& entry : entries ? entries.value() : std::vector<config::FileEntry>{}) {
         if (fmt::format("{}:{}", file, entry.line) == origin)

@@ -5,10 +5,11 @@
 #include <string>
 #include <utility>
 
+#include <boost/algorithm/string/trim.hpp>
 #include <fmt/format.h>
-#include <yaml-cpp/yaml.h>
 
 #include "runtime/endpoint.h"
+#include "yaml/map_file.h"
 
 namespace penumbra::app {
 
@@ -27,41 +28,39 @@ class Reader {
   public:
     explicit Reader(std::string where) : where_(std::move(where)) {}
 
-    Result<admin::Access> read(const YAML::Node& root) {
-        if (!root.IsMap() || root.size() == 0) return fail(wrong(root, fmt::format("expected NAME: {}", kForm)));
-        for (const auto& entry : root) {
-            const auto name = entry.first.as<std::string>();
-            if (!names_.insert(name).second) return fail(wrong(entry.first, fmt::format("`{}` appears twice", name)));
-            if (!entry.second.IsMap()) return fail(wrong(entry.first, fmt::format("`{}` requires {}", name, kForm)));
-            TRY(const auto fields, read_fields(entry.second));
-            TRY(take(entry.first, name, fields));
+    Result<admin::Access> read(const yaml::Node& root) {
+        if (root.empty()) return fail(wrong({.line = 1}, fmt::format("expected NAME: {}", kForm)));
+        for (const auto& [name, at, value] : root.entries) {
+            if (!value.is_map()) return fail(wrong(at, fmt::format("`{}` requires {}", name, kForm)));
+            TRY(const auto fields, read_fields(value));
+            TRY(take(at, name, fields));
         }
         return std::move(access_);
     }
 
   private:
-    Error wrong(const YAML::Node& at, const std::string& what) const {
-        return {Errc::invalid_argument, fmt::format("{}:{}: {}", where_, at.Mark().line + 1, what)};
+    Error wrong(yaml::Mark at, const std::string& what) const {
+        return {Errc::invalid_argument, fmt::format("{}:{}: {}", where_, at.line, what)};
     }
 
-    Result<Entry> read_fields(const YAML::Node& fields) const {
+    Result<Entry> read_fields(const yaml::Node& fields) const {
         Entry read;
         const std::map<std::string, std::string*> known{
             {"role", &read.role}, {"token", &read.token}, {"common-name", &read.common_name}};
-        for (const auto& field : fields) {
-            const auto key = field.first.as<std::string>();
+        for (const auto& [key, at, value] : fields.entries) {
+            // This key is not quoted, because it may be what follows a comma in a token.
+            if (!value.is_scalar() || value.empty())
+                return fail(wrong(at, "role, token and common-name must be strings; put them in quotes"));
             const auto found = known.find(key);
             if (found == known.end())
-                return fail(
-                    wrong(field.first, fmt::format("unknown key `{}`; expected role, token and common-name", key)));
-            if (!field.second.IsScalar() || field.second.as<std::string>().empty())
-                return fail(wrong(field.first, fmt::format("`{}` must be a string", key)));
-            *found->second = field.second.as<std::string>();
+                return fail(wrong(at, fmt::format("unknown key `{}`; expected role, token and common-name", key)));
+            // HTTP drops the blanks around a header's value, so a token with them would never match.
+            *found->second = boost::trim_copy(value.text);
         }
         return read;
     }
 
-    Status take(const YAML::Node& at, const std::string& name, const Entry& entry) {
+    Status take(yaml::Mark at, const std::string& name, const Entry& entry) {
         if (entry.role != "viewer" && entry.role != "operator") {
             return fail(
                 wrong(at, fmt::format("the role of `{}` is `{}`; expected viewer or operator", name, entry.role)));
@@ -85,19 +84,14 @@ class Reader {
     }
 
     const std::string where_;
-    std::set<std::string> names_, tokens_, common_names_;
+    std::set<std::string> tokens_, common_names_;
     admin::Access access_;
 };
 
 Result<admin::Access> read_admin_tokens(const std::filesystem::path& file) {
-    const auto where = fmt::format("--admin-tokens {}", file.native());
-    try {
-        return Reader(where).read(YAML::LoadFile(file.native()));
-    } catch (const YAML::BadFile&) {
-        return fail(Errc::not_found, fmt::format("{}: cannot be read", where));
-    } catch (const YAML::Exception& error) {
-        return fail(Errc::invalid_argument, fmt::format("{}:{}: {}", where, error.mark.line + 1, error.msg));
-    }
+    const auto root = yaml::read_map_file(file);
+    if (!root) return fail(root.error().in("--admin-tokens"));
+    return Reader(fmt::format("--admin-tokens {}", file.native())).read(root.value());
 }
 
 }  // namespace

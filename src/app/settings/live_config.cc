@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "app/settings/webhook_url.h"
+#include "base/input_file.h"
 #include "base/log.h"
 #include "config/settings_file.h"
 #include "schema/accepted_losses.h"
@@ -15,7 +16,7 @@ namespace {
 Status read_live_config(Settings& settings) {
     const auto file = settings.live_config();
     if (file.empty()) return ok();
-    TRY(const auto text, config::read_text_file(file));
+    TRY(const auto text, config::read_settings_file(file));
     TRY(settings.registry.read_yaml(text, file.native()));
     for (const auto* setting : settings.registry.all()) {
         if (!setting->live() && setting->origin().starts_with(file.native() + ":"))
@@ -67,7 +68,7 @@ bool FileWatch::have_changed() {
     }
     for (const auto& file : {settings_.admin_tokens(), settings_.login_map()}) {
         // The reload reports a file that cannot be read.
-        if (const auto text = config::read_text_file(file)) contents += text.value();
+        if (const auto text = read_input(file, {.is_read_again = true})) contents += text.value();
     }
     return std::exchange(seen_, contents) != contents;
 }

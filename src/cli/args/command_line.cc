@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <charconv>
+#include <iostream>
 #include <map>
 #include <optional>
 
@@ -149,10 +150,9 @@ class Parser {
         }
         if (const auto wrong = settle_selection(); !wrong.empty()) return complain(wrong);
         if (!command_.password_file.empty()) {
-            const auto text = read_input(command_.password_file);
-            if (!text || text.value().empty()) return complain("--password-file: the file is empty or cannot be read");
-            command_.password = text.value().substr(0, text.value().find('\n'));
-            if (command_.password.ends_with('\r')) command_.password.pop_back();
+            auto password = read_secret_file(command_.password_file, {.standard_input = &std::cin});
+            if (!password) return complain("--password-file: " + password.error().what);
+            command_.password = std::move(password).value();
         }
         if (command_.verb == Verb::run) {
             if (command_.to.empty() && !command_.purpose.empty())

@@ -3,17 +3,17 @@
 #include <algorithm>
 #include <array>
 #include <cstdint>
-#include <iterator>
+#include <iostream>
 #include <optional>
 #include <set>
 #include <span>
 
 #include <boost/algorithm/string/case_conv.hpp>
 #include <boost/algorithm/string/predicate.hpp>
-#include <boost/locale/utf.hpp>
 #include <fmt/format.h>
 
 #include "base/input_file.h"
+#include "base/typed_text.h"
 #include "cli/text/json_view.h"
 
 namespace penumbra::cli {
@@ -25,31 +25,6 @@ std::string_view without_blanks(std::string_view text) {
     const auto begin = text.find_first_not_of(kBlanks);
     if (begin == std::string_view::npos) return {};
     return text.substr(begin, text.find_last_not_of(kBlanks) + 1 - begin);
-}
-
-/// A lone surrogate or half a unit becomes a NUL, so that its line is refused.
-std::string from_utf16(std::string_view bytes, bool is_big_endian) {
-    const auto unit = [&](std::size_t at) -> std::uint32_t {
-        const std::uint32_t first = static_cast<unsigned char>(bytes[at]);
-        const std::uint32_t second = static_cast<unsigned char>(bytes[at + 1]);
-        return is_big_endian ? first << 8 | second : second << 8 | first;
-    };
-    std::string out;
-    for (std::size_t at = 0; at + 1 < bytes.size(); at += 2) {
-        auto point = unit(at);
-        if (point >> 10 == 0x36 && at + 3 < bytes.size() && unit(at + 2) >> 10 == 0x37) {
-            at += 2;
-            point = 0x10000 + ((point & 0x3FF) << 10 | (unit(at) & 0x3FF));
-        }
-        boost::locale::utf::utf_traits<char>::encode(point >> 11 == 0x1B ? 0 : point, std::back_inserter(out));
-    }
-    return bytes.size() % 2 == 0 ? out : out + '\0';
-}
-
-std::string as_utf8(std::string_view bytes) {
-    if (bytes.starts_with("\xFF\xFE")) return from_utf16(bytes.substr(2), false);
-    if (bytes.starts_with("\xFE\xFF")) return from_utf16(bytes.substr(2), true);
-    return std::string(bytes.substr(bytes.starts_with("\xEF\xBB\xBF") ? 3 : 0));
 }
 
 /// Where " # " begins a comment. "Shop #1" is a name.
@@ -115,18 +90,17 @@ std::vector<std::string> cqlsh_cells(std::string_view line) {
 }  // namespace
 
 Result<TenantsFile> TenantsFile::read(const std::string& path) {
-    TRY(const auto bytes, read_input(path));
+    TRY(const auto bytes, read_input(path, {.standard_input = &std::cin}));
     return of(path, bytes);
 }
 
 Result<TenantsFile> TenantsFile::of(std::string path, std::string_view bytes) {
     TenantsFile file;
     file.path_ = std::move(path);
-    const auto text = as_utf8(bytes);
-    const char line_end = text.find('\n') == std::string::npos ? '\r' : '\n';
+    TRY(const auto text, decode_typed_text(bytes, file.path_));
     std::size_t number = 0;
     for (std::size_t at = 0; at < text.size();) {
-        const auto end = std::min(text.find(line_end, at), text.size());
+        const auto end = std::min(text.find('\n', at), text.size());
         const auto line = without_blanks(std::string_view(text).substr(at, end - at));
         at = end + 1;
         ++number;
@@ -212,7 +186,9 @@ Result<std::vector<ListedTenant>> TenantsFile::from_columns(std::size_t header, 
         auto row = all_lines_[next++];
         if (row.text.empty() || row.text.starts_with('#')) continue;
         // A value in double quotes may have line breaks.
-        while (next < all_lines_.size() && std::ranges::count(row.text, '"') % 2 != 0 && !fields_of(row, separator))
+        constexpr std::size_t kLongestRow = 64 << 10;
+        while (next < all_lines_.size() && row.text.size() < kLongestRow &&
+               std::ranges::count(row.text, '"') % 2 != 0 && !fields_of(row, separator))
             row.text += "\n" + all_lines_[next++].text;
         TRY(const auto fields, fields_of(row, separator));
         // A spreadsheet saves rows that were only formatted.

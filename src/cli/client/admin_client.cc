@@ -9,6 +9,7 @@
 #include <fmt/format.h>
 
 #include "http/client.h"
+#include "http/problem.h"
 
 namespace penumbra::cli {
 
@@ -103,7 +104,7 @@ Result<http::Response> AdminClient::exchange(const Request& request) const {
     if (address_.tls) address_.tls->known_as(address_.host, addresses.value());
     http::ClientRequest message{kMethodNames[static_cast<std::size_t>(request.method)], request.path};
     message.headers = {{"Host", to_string(address_)}, {"User-Agent", "penumbra"}, {"Accept", "application/json"}};
-    if (!token_.empty()) message.headers.emplace_back("Authorization", "Bearer " + token_);
+    if (!token_.text.empty()) message.headers.emplace_back("Authorization", "Bearer " + token_.text);
     if (request.method == Method::post) {
         message.headers.emplace_back("Content-Type", "application/json");
         message.body = boost::json::serialize(request.body);
@@ -136,6 +137,11 @@ Result<Reply> AdminClient::send_once(const Request& request, bool& was_redirecte
     reply.document = boost::json::parse(reply.text, failed);
     if (failed || !reply.document.is_object())
         return fail(Errc::malformed, fmt::format("the response (HTTP {}) is not a JSON object", reply.status));
+    if (reply.status == 401 && !token_.refusal.empty()) {
+        const auto refusal = http::error_response({Errc::invalid_argument, token_.refusal},
+                                                  "save a token of the --admin-tokens file in that file", 401);
+        return Reply{refusal.status, refusal.body, boost::json::parse(refusal.body)};
+    }
     // A proxy that follows the leader of its fleet names the leader, who alone has the workflow.
     const auto* leader = reply.status == 307 ? reply.document.get_object().if_contains("leader") : nullptr;
     if (leader && leader->is_string() && hops_ < kMostHops) {

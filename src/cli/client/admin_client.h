@@ -53,7 +53,7 @@ struct Reply {
 /// away before), malformed (not HTTP, or not JSON).
 class AdminClient {
   public:
-    AdminClient(AdminAddress address, Nanos answer_timeout, std::string token = {})
+    AdminClient(AdminAddress address, Nanos answer_timeout, AdminToken token = {})
         : address_(std::move(address)), answer_timeout_(answer_timeout), token_(std::move(token)) {}
     Result<Reply> send(const Request& request) const;
     /// What a GET answers, if it is no JSON: metrics. Errc::unavailable where it is refused.
@@ -73,7 +73,7 @@ class AdminClient {
     AdminAddress address_;
     Nanos answer_timeout_;
     int hops_ = 0;  ///< from follower to leader
-    std::string token_;
+    AdminToken token_;
     std::stop_token stop_;
 };
 

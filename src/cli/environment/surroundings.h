@@ -51,6 +51,16 @@ struct AdminTls {
     std::string server_name;  ///< that the server's certificate has; empty: that of the address
 };
 
+/// A token of the server's admin-tokens.
+struct AdminToken {
+    std::string text;
+    /// What to say if the server asks for another token. Empty: the server's own words.
+    std::string refusal{};
+
+    /// Of PENUMBRA_TOKEN_FILE. A bad file matters only when a server asks for a token, so its error is the refusal.
+    static AdminToken from_file(const std::string& path);
+};
+
 struct Surroundings {
     std::string version;
     std::vector<OtherVerb> other_verbs;
@@ -58,7 +68,7 @@ struct Surroundings {
     std::istream* input = nullptr;       ///< null: nobody is asked
     MakeRehearsedTenant rehearse{};      ///< applications for `rehearse`, which this module cannot play
     std::string admin_variable;          ///< the value of PENUMBRA_ADMIN, empty when it is not set
-    std::string token;                   ///< the value of PENUMBRA_TOKEN: of --admin-tokens, where the server wants one
+    AdminToken token;                    ///< PENUMBRA_TOKEN or PENUMBRA_TOKEN_FILE
     AdminTls admin_tls;                  ///< PENUMBRA_ADMIN_CA, _CERT, _KEY and _SERVER_NAME
     Nanos answer_timeout = Seconds(60);  ///< for one request; a switch waits for the requests in flight
     Nanos poll_interval = Millis(250);   ///< between two looks at a job

@@ -125,9 +125,9 @@ TEST(Registry, MistakesInTheFileNameTheLine) {
     EXPECT_THAT(yaml("hold-timeout: 5\n"), HasSubstr("p.yaml:1:15: hold-timeout: '5' is not a duration"));
     EXPECT_THAT(yaml("shards:\n"), HasSubstr("p.yaml:1:1: 'shards' has no value"));
     EXPECT_THAT(yaml("- a\n"), HasSubstr("lines of `name: value`"));
-    EXPECT_THAT(yaml("a: [1\nb: }\n"), HasSubstr("not YAML"));
+    EXPECT_THAT(yaml("a: [1\nb: }\n"), HasSubstr("not valid YAML"));
     EXPECT_THAT(yaml("source: [{a: 1}]\n"), HasSubstr("list of plain values"));
-    EXPECT_THAT(yaml("? [a]\n: b\n"), HasSubstr("p.yaml:1:3: expected a setting's name"));
+    EXPECT_THAT(yaml("? [a]\n: b\n"), HasSubstr("p.yaml:1:3: a key that is not text"));
 }
 
 TEST(Registry, HelpSaysEverything) {

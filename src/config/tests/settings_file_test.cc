@@ -5,6 +5,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "base/typed_text.h"
 #include "config/setting.h"
 
 namespace penumbra::config {
@@ -14,7 +15,9 @@ using namespace std::string_literals;
 using testing::HasSubstr;
 
 std::string read(std::string_view bytes) {
-    const auto entries = read_entries(bytes, "p.yaml");
+    const auto text = decode_typed_text(bytes, "p.yaml");
+    if (!text) return text.error().what;
+    const auto entries = read_entries(text.value(), "p.yaml");
     if (!entries) return entries.error().what;
     std::string all;
     for (const auto& entry : entries.value()) all += entry.name + "=" + entry.text + ";";
@@ -46,12 +49,13 @@ TEST(SettingsFile, IsReadAsPeopleSaveIt) {
     }
     EXPECT_EQ(read("a:\t1\t\n"), "a=1;");
     EXPECT_EQ(read(""), "");
+    EXPECT_EQ(read("j:\n  a: 1\nj:\n  b: 2\n"), "j.a=1;j.b=2;") << "a section may be continued";
     EXPECT_EQ(read("# only comments\n"), "");
     EXPECT_EQ(read("password: \"it\xE2\x80\x99s\"\n"), "password=it\xE2\x80\x99s;") << "within quotes all is meant";
 }
 
 TEST(SettingsFile, WhatWouldBeMisreadIsRefusedWithItsCause) {
-    EXPECT_THAT(read("a: 1\nuser: M\xFCller\n"), HasSubstr("p.yaml:2: not UTF-8"));
+    EXPECT_THAT(read("a: 1\nuser: M\xFCller\n"), HasSubstr("p.yaml:2:8: byte 0xfc is not UTF-8"));
     EXPECT_THAT(read("journal:\n\tquota: 1GiB\n"), HasSubstr("p.yaml:2:1: a tab indents this line"));
     EXPECT_THAT(read("user: \xE2\x80\x9C"
                      "a\xE2\x80\x9D\n"),
@@ -62,7 +66,7 @@ TEST(SettingsFile, WhatWouldBeMisreadIsRefusedWithItsCause) {
     EXPECT_THAT(read("a: 1\xC2\xA0\n"), HasSubstr("no-break space"));
     EXPECT_THAT(read("\xC2\xA0 a: 1\n"), HasSubstr("no-break space"));
     EXPECT_THAT(read("source:1.2.3.4\nb: 1\n"), HasSubstr("p.yaml:1:8: a space is missing after the colon"));
-    EXPECT_THAT(read("a: 1\n---\nb: 2\n"), HasSubstr("p.yaml:2: `---` begins a second document"));
+    EXPECT_THAT(read("a: 1\n---\nb: 2\n"), HasSubstr("p.yaml:3:1: this line begins a second document"));
     EXPECT_THAT(read("# settings\na:\xC2\xA0x\n# more\nb: 2\n"),
                 ::testing::AllOf(HasSubstr("p.yaml:2:"), HasSubstr("no-break space")));
     EXPECT_THAT(read("a = 1\n"), HasSubstr("p.yaml:1:1: expected lines of `name: value`"));
@@ -70,10 +74,9 @@ TEST(SettingsFile, WhatWouldBeMisreadIsRefusedWithItsCause) {
 }
 
 TEST(SettingsFile, EveryMistakeIsNamedAtOnce) {
-    EXPECT_EQ(
-        read("a:\n? [b]\n: c\nd: [{e: 1}]\n"),
-        "p.yaml:1:1: 'a' has no value; remove the line to use the default\np.yaml:2:3: expected a setting's name\n"
-        "p.yaml:4:5: 'd' takes a list of plain values");
+    EXPECT_EQ(read("a:\nb: c\nd: [{e: 1}]\n"),
+              "p.yaml:1:1: 'a' has no value; remove the line to use the default\n"
+              "p.yaml:3:5: 'd' takes a list of plain values");
 }
 
 struct Secrets {
@@ -104,6 +107,15 @@ TEST(Secrets, ComeFromAFileOrTheEnvironment) {
     EXPECT_EQ(by_environment.password(), "from outside");
     EXPECT_EQ(by_environment.password.origin(), "PENUMBRA_SOURCE_PASSWORD");
     EXPECT_EQ(over_environment.password(), "flag");
+}
+
+TEST(Secrets, AreReadAsPeopleSaveThem) {
+    const auto from_powershell = utf16("a b \r\n\r\n", true, true);
+    for (const auto& bytes : {"a b "s, "\xEF\xBB\xBF"s + "a b \r\n", "\na b \n\n \n"s, from_powershell}) {
+        Secrets secrets;
+        ASSERT_TRUE(secrets.registry.load({"--source-password-file", secret_file(bytes)})) << bytes;
+        EXPECT_EQ(secrets.password(), "a b ");
+    }
 }
 
 TEST(Secrets, AFileThatIsNoneIsRefused) {

@@ -1,6 +1,7 @@
 #include "control/store/state_recovery.h"
 
 #include <algorithm>
+#include <iostream>
 #include <set>
 
 #include <fmt/format.h>
@@ -188,7 +189,7 @@ Status check_restorable(const StatePlace& place, const Rows& stored, const Routi
 }
 
 Result<Rows> read_backup(const std::filesystem::path& file) {
-    TRY(const auto bytes, read_input(file));
+    TRY(const auto bytes, read_input(file, {.most_bytes = SIZE_MAX, .standard_input = &std::cin}));
     auto rows = unpack_rows(kBackupKind, bytes);
     if (!rows) return fail(std::move(rows).error().in(file.string()));
     return rows;

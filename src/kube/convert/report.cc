@@ -7,7 +7,7 @@
 
 #include "base/enum_names.h"
 #include "base/utf8.h"
-#include "kube/yaml/text.h"
+#include "kube/yaml/yaml.h"
 
 namespace penumbra::kube {
 

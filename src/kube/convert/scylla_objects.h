@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "kube/model/cloud.h"
-#include "kube/yaml/node.h"
+#include "kube/yaml/yaml.h"
 
 namespace penumbra::kube {
 

@@ -10,7 +10,6 @@
 #include "kube/convert/to_scylla_parts.h"
 #include "kube/model/model.h"
 #include "kube/yaml/quantity.h"
-#include "kube/yaml/text.h"
 #include "kube/yaml/yaml.h"
 
 namespace penumbra::kube {

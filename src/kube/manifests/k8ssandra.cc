@@ -10,7 +10,7 @@
 #include "kube/convert/scylla_objects.h"
 #include "kube/model/model.h"
 #include "kube/validate/rules.h"
-#include "kube/yaml/text.h"
+#include "kube/yaml/yaml.h"
 
 namespace penumbra::kube {
 

@@ -2,8 +2,7 @@
 
 #include <vector>
 
-#include "kube/yaml/diagnostics.h"
-#include "kube/yaml/node.h"
+#include "kube/yaml/yaml.h"
 
 namespace penumbra::kube {
 

@@ -5,8 +5,8 @@
 
 #include <fmt/format.h>
 
+#include "base/input_file.h"
 #include "kube/plan/range.h"
-#include "kube/yaml/files.h"
 #include "kube/yaml/quantity.h"
 #include "kube/yaml/yaml.h"
 
@@ -24,7 +24,7 @@ std::optional<double> number_at(const Node& root, std::string_view path) {
 }  // namespace
 
 Status use_plan(const std::string& path, std::istream& in, ConvertOptions& options) {
-    TRY(const auto text, read_file(path, in));
+    TRY(const auto text, read_typed_file(path, {.standard_input = &in}));
     Diagnostics problems(path);
     const auto documents = read_yaml(text, problems);  // JSON is YAML
     if (problems.errors() > 0) return fail(Errc::malformed, problems.render(text));

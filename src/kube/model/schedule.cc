@@ -9,7 +9,7 @@
 #include <boost/algorithm/string/case_conv.hpp>
 #include <fmt/format.h>
 
-#include "kube/yaml/text.h"
+#include "kube/yaml/yaml.h"
 
 namespace penumbra::kube {
 

@@ -8,7 +8,7 @@
 #include "kube/model/model.h"
 #include "kube/model/schedule.h"
 #include "kube/yaml/quantity.h"
-#include "kube/yaml/text.h"
+#include "kube/yaml/yaml.h"
 
 namespace penumbra::kube {
 

@@ -7,8 +7,7 @@
 #include <string_view>
 #include <vector>
 
-#include "kube/yaml/diagnostics.h"
-#include "kube/yaml/node.h"
+#include "kube/yaml/yaml.h"
 
 namespace penumbra::kube {
 

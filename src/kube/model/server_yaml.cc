@@ -10,7 +10,7 @@
 
 #include "base/assert.h"
 #include "base/enum_names.h"
-#include "kube/yaml/text.h"
+#include "kube/yaml/yaml.h"
 
 namespace penumbra::kube {
 

@@ -5,7 +5,7 @@
 #include <string_view>
 #include <vector>
 
-#include "kube/yaml/node.h"
+#include "kube/yaml/yaml.h"
 
 namespace penumbra::kube {
 

@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "kube/model/schedule.h"
-#include "kube/yaml/diagnostics.h"
+#include "kube/yaml/yaml.h"
 
 namespace penumbra::kube {
 

@@ -7,7 +7,7 @@
 #include <fmt/format.h>
 
 #include "kube/yaml/quantity.h"
-#include "kube/yaml/text.h"
+#include "kube/yaml/yaml.h"
 
 namespace penumbra::kube {
 

@@ -6,7 +6,7 @@
 
 #include "kube/plan/prices.h"
 #include "kube/plan/sizing.h"
-#include "kube/yaml/node.h"
+#include "kube/yaml/yaml.h"
 
 namespace penumbra::kube {
 

@@ -7,7 +7,7 @@
 
 #include <fmt/format.h>
 
-#include "kube/yaml/files.h"
+#include "base/input_file.h"
 #include "kube/yaml/yaml.h"
 
 namespace penumbra::kube {
@@ -169,7 +169,7 @@ Result<Prices> parse_prices(const std::string& name, const std::string& text) {
 Result<Prices> load_prices(const std::string& path, Cloud cloud, std::istream& in) {
     const auto& builtin = builtin_prices(cloud);
     if (path.empty()) return parse_prices(std::string(builtin.name), std::string(builtin.text));
-    TRY(auto text, read_file(path, in));
+    TRY(auto text, read_typed_file(path, {.standard_input = &in}));
     return parse_prices(path, text);
 }
 

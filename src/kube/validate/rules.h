@@ -4,9 +4,8 @@
 #include <string>
 #include <string_view>
 
-#include "kube/yaml/diagnostics.h"
-#include "kube/yaml/node.h"
 #include "kube/yaml/quantity.h"
+#include "kube/yaml/yaml.h"
 
 namespace penumbra::kube {
 

@@ -5,7 +5,6 @@
 #include <vector>
 
 #include "kube/model/schema.h"
-#include "kube/yaml/diagnostics.h"
 #include "kube/yaml/yaml.h"
 
 namespace penumbra::kube {

@@ -1,37 +1,14 @@
 #pragma once
 
-#include <cstdint>
 #include <string>
-#include <string_view>
-#include <vector>
 
-#include "kube/yaml/diagnostics.h"
-#include "kube/yaml/node.h"
+#include "yaml/read.h"
+#include "yaml/text.h"
 
 namespace penumbra::kube {
 
-/// What one file may hold: the clusters of a large company in one file, and far below what could hurt. Aliases count
-/// as what they expand to. src/kube/convert/README.md names these numbers.
-struct YamlLimits {
-    std::size_t bytes = 16u << 20;
-    std::size_t nodes = 1'000'000;
-    std::size_t depth = 64;
-    std::size_t documents = 10'000;
-
-    /// For reading back what we wrote ourselves, which may be larger than any input.
-    static constexpr YamlLimits none() { return {SIZE_MAX, SIZE_MAX, 256, SIZE_MAX}; }
-};
-
-/// One document of a file. `footer` are comments behind its last field.
-struct Document {
-    Node root;
-    std::vector<std::string> footer;
-};
-
-/// Reads every document of a file. What is wrong goes to `out` with its place; the documents read before it are
-/// returned. Duplicate keys, keys that are not text, unknown tags and endless aliases are errors; merge keys (`<<`) are
-/// applied as kubectl does. No exception leaves this function.
-std::vector<Document> read_yaml(std::string_view source, Diagnostics& out, const YamlLimits& limits = {});
+// Nearly every line of this module works on the tree.
+using namespace yaml;
 
 /// Block style, two spaces, comments in place, text quoted only where YAML would read it as something else.
 std::string write_yaml(const Node& node);

@@ -1,6 +1,5 @@
 #include <fmt/format.h>
 
-#include "kube/yaml/text.h"
 #include "kube/yaml/yaml.h"
 
 namespace penumbra::kube {

@@ -73,7 +73,7 @@ TEST(ConfigCommand, ExplainsOneSetting) {
 
 std::string in_tree(const std::string& path) {
     const char* root = std::getenv("PENUMBRA_SOURCE_DIR");  // NOLINT(concurrency-mt-unsafe): one thread
-    return config::read_text_file(std::string(root ? root : ".") + "/" + path).value();
+    return config::read_settings_file(std::string(root ? root : ".") + "/" + path).value();
 }
 
 TEST(ConfigCommand, TheReferenceIsCurrent) {

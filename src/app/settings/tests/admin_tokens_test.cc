@@ -59,6 +59,13 @@ TEST_F(AdminTokens, MistakesAreNamedWithTheirLine) {
                 HasSubstr("give --admin-tls.client-ca FILE and --admin-tls.client-auth optional"));
 }
 
+TEST_F(AdminTokens, WhatWouldBeMisreadIsRefused) {
+    EXPECT_THAT(complaint("a: {role: viewer, role: operator, token: a-long-enough-secret}\n"),
+                HasSubstr("tokens.yaml:1:19: the key 'role' appears twice"));
+    EXPECT_THAT(complaint("a: &a {role: viewer, token: *a}\n"), HasSubstr("an anchor cannot contain its own alias"));
+    EXPECT_THAT(complaint("a: {role: viewer, token: a-long-enough,secret}\n"), EndsWith("put them in quotes"));
+}
+
 TEST_F(AdminTokens, WithoutTheFileOnlyLoopbackIsAllowed) {
     EXPECT_TRUE(access({"--admin", "127.0.0.1:8080"}).value().is_open());
     const auto refused = access({"--admin", "0.0.0.0:8080"});

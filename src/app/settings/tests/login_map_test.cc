@@ -46,7 +46,7 @@ TEST_F(LoginMapTest, SaysWhereItIsWrong) {
     EXPECT_THAT(problem("target:\n  a: {username: b}\n  a: {username: c}\n"), HasSubstr("appears twice"));
     EXPECT_THAT(problem("target: [1]\n"), HasSubstr("`target` must be a map of users"));
     EXPECT_THAT(problem("target: {\n"), HasSubstr(".yaml:"));
-    EXPECT_THAT(read_login_map("/nowhere/logins.yaml", policy).error().what, HasSubstr("/nowhere/logins.yaml: cannot"));
+    EXPECT_THAT(read_login_map("/nowhere/logins.yaml", policy).error().what, HasSubstr("read /nowhere/logins.yaml"));
 }
 
 }  // namespace

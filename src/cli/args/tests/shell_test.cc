@@ -169,7 +169,7 @@ TEST(Bundle, HasNoSecretWhereverOneStood) {
         return Answered{200, body};
     });
     auto around = quick();
-    around.token = secret + "-token";
+    around.token.text = secret + "-token";
     const auto file = (folder / "out.tar.gz").string();
     const auto ran = run_at(server, {"debug", "bundle", file, "--log", log.string()}, around);
     EXPECT_EQ(ran.exit, Exit::done) << ran.err;

@@ -61,7 +61,7 @@ TEST(TenantsFile, IsRefusedWithLineAndCause) {
     EXPECT_THAT(listed_in("tenant_id,name\n,x\n"), HasSubstr("t.txt:2: the tenant is empty"));
     EXPECT_THAT(listed_in("a\n\"b\n"), HasSubstr("t.txt:2: a quote is not closed"));
     EXPECT_THAT(listed_in("a\nm\xFCller\n"), HasSubstr("t.txt:2: 'm\\x"));
-    EXPECT_THAT(listed_in("g\0l\0\n\0"sv), HasSubstr("is not UTF-8"));
+    EXPECT_THAT(listed_in("gl\0obex\n"sv), HasSubstr("is not UTF-8"));
     EXPECT_THAT(listed_in("id\n----\na\n(2 rows)"), HasSubstr("t.txt:4: the table above has 1 rows"));
     EXPECT_THAT(listed_in("tenant_id,note\na,\"x\nb,y\n"), HasSubstr("t.txt:2: a quote is not closed"));
     EXPECT_THAT(listed_in("sep=;\nname;plan\na;b\n"), HasSubstr("t.txt:2: no column is called tenant_id"));

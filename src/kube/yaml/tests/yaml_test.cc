@@ -90,7 +90,7 @@ TEST(Yaml, RefusesWhatWouldBeReadTwoWays) {
     EXPECT_THAT(problem("c:\n  <<: text\n"), HasSubstr("a merge key whose value is not a map"));
     EXPECT_THAT(problem("\"a\\nb\": 1\n"), HasSubstr("a key of more than 500 characters, or with control characters"));
     EXPECT_THAT(problem("? " + std::string(501, 'k') + "\n: 1\n"), HasSubstr("a key of more than 500 characters"));
-    EXPECT_THAT(problem("a: !thing 1\n"), HasSubstr("the tag '!thing' is not supported in a manifest"));
+    EXPECT_THAT(problem("a: !thing 1\n"), HasSubstr("test.yaml:1:4: error: YAML reads '!' as a tag"));
     EXPECT_THAT(problem("a: [1, 2\n"), HasSubstr("not valid YAML"));
     EXPECT_THAT(problem("a: *nowhere\n"), HasSubstr("error"));
     EXPECT_THAT(problem(std::string("a: \0b\n", 6)), HasSubstr("not UTF-8"));

@@ -1,9 +1,12 @@
+#include "yaml/read.h"
+
 #include <algorithm>
 #include <exception>
 #include <limits>
 #include <map>
 #include <optional>
 #include <sstream>
+#include <utility>
 
 #include <fmt/format.h>
 #include <yaml-cpp/eventhandler.h>
@@ -11,10 +14,9 @@
 #include <yaml-cpp/parser.h>
 
 #include "base/typed_text.h"
-#include "kube/yaml/text.h"
-#include "kube/yaml/yaml.h"
+#include "yaml/text.h"
 
-namespace penumbra::kube {
+namespace penumbra::yaml {
 
 namespace {
 
@@ -27,6 +29,20 @@ struct Stop {
 
 Mark mark_of(const YAML::Mark& mark) {
     return {mark.line + 1, mark.column + 1};
+}
+
+/// What a copy of this text counts towards the limit of values. Aliases could otherwise multiply one long text.
+std::size_t weight_of(std::string_view text) {
+    constexpr std::size_t kBytesForEachValue = 64;
+    return 1 + text.size() / kBytesForEachValue;
+}
+
+/// How many containers lie within each other.
+std::size_t height_of(const Node& node) {
+    std::size_t below = 0;
+    for (const auto& item : node.items) below = std::max(below, height_of(item));
+    for (const auto& entry : node.entries) below = std::max(below, height_of(entry.value));
+    return node.is_list() || node.is_map() ? below + 1 : 0;
 }
 
 /// Builds the tree from yaml-cpp's events, counting as it goes.
@@ -57,6 +73,7 @@ class Builder : public YAML::EventHandler {
             throw Stop{mark_of(mark), "an alias to something that is not complete yet",
                        "an anchor cannot contain its own alias"};
         count(found->second.second, mark_of(mark));
+        check_depth(height_of(found->second.first), mark_of(mark));
         Node copy = found->second.first;
         copy.mark = mark_of(mark);
         if (expects_key() && !copy.is_scalar()) throw Stop{copy.mark, "a key that is not text", {}};
@@ -69,7 +86,11 @@ class Builder : public YAML::EventHandler {
         node.mark = mark_of(mark);
         node.plain = tag == "?" || tag == "tag:yaml.org,2002:int" || tag == "tag:yaml.org,2002:float" ||
                      tag == "tag:yaml.org,2002:bool";
-        if (!node.plain && tag != "!" && tag != "tag:yaml.org,2002:str") refuse_tag(node.mark, tag);
+        if (!node.plain && tag != "!" && tag != "tag:yaml.org,2002:str") refuse_tag(node.mark);
+        if (tag == "?" && !limits_.allows_look_alikes) {
+            if (const auto cause = look_alike(value))
+                out_.error(node.mark, {}, fmt::format("this text contains {}", *cause), "if it is meant, use quotes");
+        }
         add(std::move(node), anchor);
     }
 
@@ -97,8 +118,15 @@ class Builder : public YAML::EventHandler {
         std::vector<Node> merged;  ///< values of `<<`, applied when the map ends
     };
 
-    [[noreturn]] static void refuse_tag(Mark mark, const std::string& tag) {
-        throw Stop{mark, fmt::format("the tag '{}' is not supported in a manifest", tag), "remove it"};
+    /// The message omits the tag, which may be a password that begins with '!'.
+    [[noreturn]] static void refuse_tag(Mark mark) {
+        throw Stop{mark, "YAML reads '!' as a tag, and this one is not supported",
+                   "remove it, or put the value in quotes"};
+    }
+
+    void check_depth(std::size_t further, Mark mark) const {
+        if (stack_.size() + further > limits_.depth)
+            throw Stop{mark, fmt::format("nested more than {} deep", limits_.depth), {}};
     }
 
     void count(std::size_t nodes, Mark mark) {
@@ -115,10 +143,9 @@ class Builder : public YAML::EventHandler {
         node.mark = mark_of(mark);
         if (tag != "?" && tag != "!" && !tag.empty() && tag != "tag:yaml.org,2002:map" &&
             tag != "tag:yaml.org,2002:seq")
-            refuse_tag(node.mark, tag);
+            refuse_tag(node.mark);
         if (expects_key()) throw Stop{node.mark, "a key that is not text", "write keys as plain words"};
-        if (stack_.size() >= limits_.depth)
-            throw Stop{node.mark, fmt::format("nested more than {} deep", limits_.depth), {}};
+        check_depth(1, node.mark);
         count(1, node.mark);
         Open open;
         open.node = std::move(node);
@@ -152,8 +179,9 @@ class Builder : public YAML::EventHandler {
     }
 
     void add(Node node, YAML::anchor_t anchor) {
-        count(1, node.mark);
-        remember(node, anchor, 1);
+        const auto weight = weight_of(node.text);
+        count(weight, node.mark);
+        remember(node, anchor, weight);
         place(std::move(node));
     }
 
@@ -190,7 +218,7 @@ class Builder : public YAML::EventHandler {
                 return;
             }
             const auto [seen, fresh] = open.seen.try_emplace(open.key, open.key_mark);
-            if (!fresh) {
+            if (!fresh && !limits_.allows_repeated_keys) {
                 out_.error(open.key_mark, {},
                            fmt::format("the key '{}' appears twice in the same map, first in line {}", open.key,
                                        seen->second.line),
@@ -303,27 +331,13 @@ void attach_comments(std::vector<Document>& documents, const std::vector<Comment
                 }
             } else {
                 Node* owner = nullptr;
-                for (std::size_t i = at > 0 ? at - 1 : 0; i < places.size() && places[i].line <= comment.line; ++i) {
-                    if (places[i].line == comment.line) owner = places[i].node;
+                for (; at < places.size() && places[at].line <= comment.line; ++at) {
+                    if (places[at].line == comment.line) owner = places[at].node;
                 }
                 if (owner && owner->trailing.empty()) owner->trailing = comment.text;
             }
         }
     }
-}
-
-/// Where the first byte stands that is not UTF-8, if there is one.
-std::optional<std::size_t> find_foreign_byte(std::string_view text) {
-    for (std::size_t i = 0; i < text.size();) {
-        const auto c = static_cast<unsigned char>(text[i]);
-        const std::size_t length = c < 0x80 ? 1 : (c >> 5) == 6 ? 2 : (c >> 4) == 14 ? 3 : (c >> 3) == 30 ? 4 : 0;
-        if (c == 0 || length == 0 || i + length > text.size()) return i;
-        for (std::size_t k = 1; k < length; ++k) {
-            if ((static_cast<unsigned char>(text[i + k]) >> 6) != 2) return i;
-        }
-        i += length;
-    }
-    return std::nullopt;
 }
 
 Mark mark_at(std::string_view source, std::size_t offset) {
@@ -335,11 +349,11 @@ Mark mark_at(std::string_view source, std::size_t offset) {
 
 /// The first `{{ ... }}` outside a comment: what a Helm chart's template has where its manifest has a value.
 std::optional<Mark> find_template(std::string_view source) {
-    for (std::size_t at = 0; (at = source.find("{{", at)) != std::string_view::npos; at += 2) {
-        const auto start = source.rfind('\n', at) + 1;  // npos + 1 is 0: the first line
-        const auto line = source.substr(start, source.find('\n', at) - start);
-        const auto first = line.find_first_not_of(" \t");
-        if (line[first] != '#' && line.find("}}") != std::string_view::npos) return mark_at(source, at);
+    for (int number = 1; !source.empty(); ++number) {
+        const auto line = take_line(source);
+        const auto at = line.find("{{");
+        if (at != std::string_view::npos && !trim(line).starts_with('#') && line.contains("}}"))
+            return Mark{number, static_cast<int>(at) + 1};
     }
     return std::nullopt;
 }
@@ -349,7 +363,7 @@ std::optional<Mark> find_template(std::string_view source) {
 std::vector<Document> read_yaml(std::string_view source, Diagnostics& out, const YamlLimits& limits) {
     if (source.size() > limits.bytes) {
         out.error({}, {},
-                  fmt::format("{} bytes, more than the {} that a manifest may have", source.size(), limits.bytes),
+                  fmt::format("{} bytes, more than the {} that a YAML file may have", source.size(), limits.bytes),
                   "split the input into several files");
         return {};
     }
@@ -359,12 +373,17 @@ std::vector<Document> read_yaml(std::string_view source, Diagnostics& out, const
                   "save the file as UTF-8");
         return {};
     }
+    // yaml-cpp holds all tokens between brackets in memory before it reports the first value.
+    const auto begins_value = [](char c) { return c == '[' || c == '{' || c == ','; };
+    if (std::cmp_greater(std::ranges::count_if(source, begins_value), limits.nodes)) {
+        out.error({}, {}, fmt::format("more than {} brackets and commas", limits.nodes));
+        return {};
+    }
     Builder builder(out, limits);
     // What breaks the YAML of a template is the template.
     const auto broken = [&](Mark mark, std::string what, std::string help) {
         if (const auto found = find_template(source)) {
-            out.error(*found, {}, "an unrendered Helm template",
-                      "render it first: helm template RELEASE CHART | penumbra convert -");
+            out.error(*found, {}, "an unrendered Helm template", "render it first: helm template RELEASE CHART");
         } else {
             out.error(mark, {}, std::move(what), std::move(help));
         }
@@ -392,4 +411,4 @@ std::vector<Document> read_yaml(std::string_view source, Diagnostics& out, const
     return documents;
 }
 
-}  // namespace penumbra::kube
+}  // namespace penumbra::yaml

@@ -1,15 +1,16 @@
-#include "kube/yaml/diagnostics.h"
+#include "yaml/diagnostics.h"
 
 #include <algorithm>
 #include <numeric>
+#include <ranges>
 
 #include <boost/algorithm/string/case_conv.hpp>
 #include <fmt/format.h>
 
 #include "base/enum_names.h"
-#include "base/typed_text.h"
+#include "yaml/text.h"
 
-namespace penumbra::kube {
+namespace penumbra::yaml {
 
 namespace {
 
@@ -71,6 +72,8 @@ std::string Diagnostics::render(std::string_view source) const {
     };
     std::string out;
     const Diagnostic* before = nullptr;
+    std::string_view line;
+    int line_number = 0;
     for (const auto* d : sorted) {
         const bool repeated = before && same(before, d);
         before = d;
@@ -79,8 +82,7 @@ std::string Diagnostics::render(std::string_view source) const {
                                 : fmt::format("{}: ", file_);
         out += fmt::format("{}: {}{}{}\n", to_string(d->severity), d->path, d->path.empty() ? "" : ": ", d->message);
         if (d->mark.line > 0) {
-            auto line = line_of(source, d->mark.line);
-            if (line.ends_with('\r')) line.remove_suffix(1);
+            for (; line_number < d->mark.line; ++line_number) line = take_line(source);
             constexpr std::size_t kWidth = 160;
             if (!line.empty() && line.size() <= kWidth) {
                 const auto column =
@@ -91,6 +93,17 @@ std::string Diagnostics::render(std::string_view source) const {
         if (!d->help.empty()) out += fmt::format("      = {}\n", d->help);
     }
     return out;
+}
+
+std::string Diagnostics::summary() const {
+    constexpr std::size_t kMostLines = 20;
+    std::string out;
+    for (const auto& one : all_ | std::views::take(kMostLines)) {
+        out += (out.empty() ? "" : "\n") + file_;
+        if (one.mark.line > 0) out += fmt::format(":{}:{}", one.mark.line, one.mark.column);
+        out += fmt::format(": {}{}{}", one.message, one.help.empty() ? "" : "; ", one.help);
+    }
+    return all_.size() > kMostLines ? fmt::format("{}\n{}: there are more mistakes", out, file_) : out;
 }
 
 std::string nearest_name(std::string_view name, const std::vector<std::string>& candidates) {
@@ -109,4 +122,4 @@ std::string nearest_name(std::string_view name, const std::vector<std::string>& 
     return best;
 }
 
-}  // namespace penumbra::kube
+}  // namespace penumbra::yaml

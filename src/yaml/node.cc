@@ -1,4 +1,4 @@
-#include "kube/yaml/node.h"
+#include "yaml/node.h"
 
 #include <algorithm>
 #include <array>
@@ -7,9 +7,9 @@
 
 #include <fmt/format.h>
 
-#include "kube/yaml/text.h"
+#include "yaml/text.h"
 
-namespace penumbra::kube {
+namespace penumbra::yaml {
 
 namespace {
 
@@ -288,4 +288,4 @@ void for_each_leaf(const Node& node, std::string_view path,
     for (const auto& entry : node.entries) for_each_leaf(entry.value, join_path(path, entry.key), visit);
 }
 
-}  // namespace penumbra::kube
+}  // namespace penumbra::yaml

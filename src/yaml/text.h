@@ -6,7 +6,7 @@
 #include <string_view>
 #include <vector>
 
-namespace penumbra::kube {
+namespace penumbra::yaml {
 
 /// Returns what stands before the first separator, and removes both from `text`. Without a separator it takes all.
 inline std::string_view take_until(std::string_view& text, std::string_view separators) {
@@ -45,4 +45,4 @@ std::optional<T> parse_number(std::string_view text, auto... base) {
     return value;
 }
 
-}  // namespace penumbra::kube
+}  // namespace penumbra::yaml

@@ -8,7 +8,7 @@
 #include <string_view>
 #include <vector>
 
-namespace penumbra::kube {
+namespace penumbra::yaml {
 
 /// Where something stands in its file, counted from 1. Line 0 means that we made it.
 struct Mark {
@@ -102,4 +102,4 @@ void for_each_leaf(const Node& node, std::string_view path,
 
 ScalarType scalar_type_of(std::string_view plain_text);
 
-}  // namespace penumbra::kube
+}  // namespace penumbra::yaml

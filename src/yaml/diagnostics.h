@@ -4,9 +4,9 @@
 #include <string_view>
 #include <vector>
 
-#include "kube/yaml/node.h"
+#include "yaml/node.h"
 
-namespace penumbra::kube {
+namespace penumbra::yaml {
 
 enum class Severity : std::uint8_t { error, warning, note };
 std::string_view to_string(Severity severity);
@@ -35,6 +35,8 @@ class Diagnostics {
 
     /// `file:line:column: error: path: message`, the source line with a caret, and the help, sorted by place.
     std::string render(std::string_view source) const;
+    /// One line `file:line:column: message; help` for each of the first few. It shows nothing of the source.
+    std::string summary() const;
 
   private:
     std::string file_;
@@ -44,4 +46,4 @@ class Diagnostics {
 /// The candidate that is closest to `name` by edit distance and case, or empty when none is close.
 std::string nearest_name(std::string_view name, const std::vector<std::string>& candidates);
 
-}  // namespace penumbra::kube
+}  // namespace penumbra::yaml

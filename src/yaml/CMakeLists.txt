@@ -1,0 +1,1 @@
+penumbra_module(yaml COLD USES base LIBS fmt::fmt yaml-cpp)
