@@ -489,15 +489,16 @@ state: /var/lib/penumbra
 
 # --- Operation ---
 
-# Address of the admin API and the dashboard. Without admin-tokens, anyone who can reach it can move tenants.
+# Address of the admin API and the dashboard. Without admin-tokens, it serves only the user who runs Penumbra,
+# root and the group penumbra.
 #admin: 127.0.0.1:8080
 
 # YAML file of the admin API's users: NAME: {role: viewer or operator, token: SECRET}. A client certificate's
 # common-name can replace the token. Required unless admin is a loopback address.
 #admin-tokens: ''
 
-# Public hostnames through which browsers may send commands to the admin API. IP addresses and local names
-# always work.
+# Further hostnames of the admin API. IP addresses, localhost and this host's name always work. With
+# admin-tokens, only browsers under a public name require it.
 #admin-names: []
 
 # YAML file of live settings, which override all others. With it, changes of the settings, admin-tokens,

@@ -90,6 +90,9 @@ Task<void> Dispatcher::wait(SteadyTime until, StopSignal* signal) {
 Task<http::Response> Dispatcher::dispatch(http::Request request) {
     const auto admission = options_.guard.admit(request);
     const auto* caller = std::get_if<Identity>(&admission);
+    // The leader sees our user in place of the caller's. Only a token can change its answer: it may know a newer one.
+    if (!caller && std::get<http::Response>(admission).status != 401) co_return std::get<http::Response>(admission);
+    request.vouched = caller && caller->role == Role::operator_;
     std::optional<SteadyTime> give_up_at;
     StopSignal signal;
     while (!is_closed_ && (api_ || options_.fleet)) {
@@ -98,7 +101,6 @@ Task<http::Response> Dispatcher::dispatch(http::Request request) {
         if (api_ && caller) {
             answer = co_await ask_api(request, *caller);
         } else if (!leader.empty() && !request.relayed) {
-            // The leader checks access itself. It may know a token that we do not know yet.
             answer = co_await ask_leader(request, leader);
         }
         if (answer) co_return std::move(answer).value();

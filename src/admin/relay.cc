@@ -47,7 +47,7 @@ void Relay::pass_on(http::Request request, const Endpoint& to, Done done) {
                        {"Origin", request.origin},
                        {"If-None-Match", request.if_none_match},
                        {"Authorization", request.authorization},
-                       {std::string(http::kRelayedHeader), "1"}};
+                       {std::string(http::kRelayedHeader), std::string(request.vouched ? http::kVouched : "1")}};
     relayed.body = std::move(request.body);
     auto on_response = [to, done = std::move(done)](Result<http::Response> result) {
         if (!result) return done(fail(std::move(result).error().in(to_string(to))));

@@ -7,6 +7,7 @@
 #include "admin/dispatcher.h"
 #include "admin/documents/fleet_report.h"
 #include "admin/documents/proxy_metrics.h"
+#include "admin/routes/local_users.h"
 #include "admin/routes/pages.h"
 #include "admin/routes/routes.h"
 #include "http/problem.h"
@@ -42,11 +43,19 @@ struct AdminServer::State {
         if (path == "/readyz") co_return readiness();
         if (auto page = page_of(*request)) co_return page;
         if (path != "/metrics" && path != "/v1/fleet") co_return std::nullopt;
+        // A local Prometheus runs as another user.
+        const bool hides_names = path == "/metrics" && options.guard.is_from_other_user(*request);
         auto admission = options.guard.admit(*request);
-        if (auto* refusal = std::get_if<http::Response>(&admission)) co_return std::move(*refusal);
+        auto* const refusal = std::get_if<http::Response>(&admission);
+        if (refusal && !hides_names) co_return std::move(*refusal);
         if (path == "/v1/fleet") co_return fleet();
         const auto traffic = co_await options.data_plane->traffic();
-        co_return exposition(traffic);
+        auto response = exposition(traffic);
+        if (hides_names) {
+            const auto* api = dispatcher.api();
+            response.body = without_migration_names(response.body, api ? api->aliases() : MigrationAliases());
+        }
+        co_return response;
     }
 
     /// A proxy without a leader stays ready: it serves what does not move.
@@ -83,6 +92,7 @@ AdminServer::~AdminServer() = default;
 Result<Endpoint> AdminServer::listen(const Endpoint& at, http::ServerOptions options) {
     options.listen = at;
     auto* state = state_.get();
+    if (state->options.guard.access.is_open()) options.check_peer = check_local_user;
     state->dispatcher.start(options.tls);
     auto started = http::Server::start(std::move(options), [state](http::Request request, http::Server::Reply reply) {
         state->control.post([state, request = std::move(request), reply = std::move(reply)]() mutable {

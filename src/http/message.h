@@ -27,7 +27,12 @@ struct Request {
     std::string authorization;
     std::string certificate;  ///< common name of the client certificate, which a CA of ours has signed
     bool relayed = false;     ///< by another proxy (Relay), which took us for the leader of the fleet
-    std::string by;           ///< the name that the two above prove; empty where no proof is asked for
+    bool vouched = false;     ///< that proxy has admitted the caller as an operator
+    std::string by;           ///< the name that the token or certificate proves; empty where no proof is asked for
+    /// A browser says that a page of another origin has sent it, and not as a link that its reader follows.
+    bool is_cross_site = false;
+    /// The result of ServerOptions::check_peer.
+    Status peer = fail(Errc::internal, "the caller's user was not checked");
 };
 
 struct Response {
@@ -51,5 +56,7 @@ std::string encode_segment(std::string_view segment);
 std::string target_of(const Request& request);
 
 inline constexpr std::string_view kRelayedHeader = "Penumbra-Relayed";
+/// Its value for Request::vouched.
+inline constexpr std::string_view kVouched = "operator";
 
 }  // namespace penumbra::http

@@ -245,6 +245,10 @@ class Session : public std::enable_shared_from_this<Session> {
         request.if_none_match = message[beast::http::field::if_none_match];
         request.authorization = message[beast::http::field::authorization];
         request.relayed = message.count(kRelayedHeader) > 0;
+        request.vouched = message[kRelayedHeader] == kVouched;
+        const auto site = message["Sec-Fetch-Site"];
+        const bool is_link = request.method == "GET" && message["Sec-Fetch-Dest"] == "document";
+        request.is_cross_site = (site == "cross-site" || site == "same-site") && !is_link;
         ask();
     }
 
@@ -256,6 +260,8 @@ class Session : public std::enable_shared_from_this<Session> {
     }
 
     void ask() {
+        if (const auto& check = shared_.options.check_peer)
+            request_.peer = check(stream_.tcp().socket().native_handle());
         const auto id = shared_.next_request++;
         shared_.awaiting_answer.emplace(id, shared_from_this());
         shared_.handler(request_, [door = shared_.door, shared = &shared_, id](Response response) {

@@ -21,6 +21,8 @@ struct ServerOptions {
     TlsContextPtr tls = {};             ///< null: in clear
     Nanos handshake_timeout = Seconds(15);
     std::size_t max_handshakes = 32;  ///< at once; one more ends the oldest, so that silent peers keep nobody out
+    /// Gets the connection's descriptor before each request, on the server's thread. Its result is Request::peer.
+    std::function<Status(int connection)> check_peer = {};
 };
 
 /// HTTP/1.1 on a thread of its own, with TLS or in clear. Answers are made elsewhere: the handler is called on this

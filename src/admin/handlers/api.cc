@@ -56,12 +56,25 @@ Task<http::Response> Api::handle(http::Request request, Identity caller) {
     if (request.method != "GET" && !caller.name.empty())
         log_.info("admin request", {kv("from", caller.name), kv("request", request.method + " " + path_of(request))});
     request.by = std::move(caller.name);
+    // Alerts suggest commands such as `migration show`, with the alias that Prometheus has seen.
+    if (request.path.size() > 2 && request.path[1] == "migrations" && request.path[2].starts_with(kAliasPrefix)) {
+        for (const auto& [name, alias] : aliases()) {
+            if (alias == request.path[2]) request.path[2] = name;
+        }
+    }
     const auto path = request.path;
     Call call{std::move(request), caller.role};
     auto answer = co_await route(std::move(call));
     if (answer && caller.role == Role::viewer) mask_values(path, answer.value());
     if (answer) co_return std::move(answer).value();
     co_return http::error_response(answer.error(), remedy_of(answer.error().code, path));
+}
+
+MigrationAliases Api::aliases() const {
+    MigrationAliases all;
+    for (const auto& migration : coordinator_.list())
+        all.emplace(migration.name, fmt::format("{}{}", kAliasPrefix, migration.id.value()));
+    return all;
 }
 
 bool Api::is_ready() const {

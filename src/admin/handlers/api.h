@@ -7,6 +7,7 @@
 
 #include <boost/json/fwd.hpp>
 
+#include "admin/documents/aliases.h"
 #include "admin/documents/overview.h"
 #include "admin/handlers/route_table.h"
 #include "admin/routes/access.h"
@@ -60,6 +61,7 @@ class Api {
     bool is_ready() const;
     /// The workflow's metrics.
     void collect(metrics::MetricWriter& out) const { coordinator_.collect(out); }
+    MigrationAliases aliases() const;
     /// Adds the fleet to the status. AdminServer::attach() calls this.
     void show_fleet(std::function<control::FleetStatus()> fleet) { fleet_ = std::move(fleet); }
 

@@ -19,8 +19,8 @@ struct Identity {
     Role role = Role::viewer;
 };
 
-/// Which bearer tokens and client certificates the admin API takes. Without any, each request that reaches it is an
-/// operator's. Immutable.
+/// Which bearer tokens and client certificates the admin API takes. Without any, each caller is an operator,
+/// and the Guard admits only local users. Immutable.
 class Access {
   public:
     Access() = default;

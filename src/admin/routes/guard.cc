@@ -3,8 +3,11 @@
 #include <algorithm>
 #include <array>
 
+#include <boost/algorithm/string/case_conv.hpp>
+#include <boost/algorithm/string/predicate.hpp>
 #include <fmt/format.h>
 
+#include "base/host_name.h"
 #include "http/problem.h"
 #include "runtime/endpoint.h"
 
@@ -13,42 +16,45 @@ namespace penumbra::admin {
 namespace {
 
 /// "penumbra.example:8080" and "[::1]:8080" without the port and the brackets.
-std::string_view host_name(std::string_view host) {
+std::string_view without_port(std::string_view host) {
     if (host.starts_with('[')) return host.substr(1, host.find(']') - 1);
     return host.substr(0, host.rfind(':'));
 }
 
-/// Whether a stranger can make the name lead here. Of names with a dot all but those under these endings can be bought.
-bool can_be_a_strangers(std::string_view name) {
-    if (name.find('.') == std::string_view::npos || Endpoint::parse(name, 80)) return false;
-    return std::ranges::none_of(std::array<std::string_view, 5>{".localhost", ".local", ".internal", ".svc", ".test"},
-                                [&](std::string_view ending) { return name.ends_with(ending); });
+/// Whether nobody else can make the name lead here.
+bool is_own_name(std::string_view name) {
+    if (name.empty() || name == "localhost" || name.ends_with(".localhost")) return true;
+    return name.contains(':') || Endpoint::parse(name, 80) || boost::iequals(name, host_name());
 }
 
-/// A web page of another origin can send a POST to this API through its reader's browser; the browser then names the
-/// page's origin, which programs do not.
+/// Nobody can buy such a name, but any device of the local network may answer for it.
+bool is_private_name(std::string_view name) {
+    constexpr std::array<std::string_view, 4> kEndings{".local", ".internal", ".svc", ".test"};
+    return !name.contains('.') || std::ranges::any_of(kEndings, [name](auto ending) { return name.ends_with(ending); });
+}
+
+/// A browser names the origin of a page that sends a POST or wants to read the response. Programs name none.
 Status check_origin(const http::Request& request) {
-    if (request.method == "GET" || request.origin.empty()) return ok();
-    const auto scheme = request.origin.find("://");
-    if (scheme == std::string::npos || request.origin.substr(scheme + 3) != request.host) {
-        return fail(
-            Errc::invalid_argument,
-            "cross-origin requests cannot change anything; use the dashboard at this address, or the command line");
-    }
-    return ok();
+    // A gateway may have taken TLS off a request. One with a client certificate came without a gateway.
+    const bool is_ours = request.origin.empty() || request.origin == "https://" + request.host ||
+                         (request.origin == "http://" + request.host && request.certificate.empty());
+    if (is_ours && !request.is_cross_site) return ok();
+    return fail(
+        Errc::invalid_argument,
+        "the admin API refuses pages of another origin; use the dashboard at this address, or the command line");
 }
 
-/// A page may have its own name lead here: origin and host are the same then, and its GETs look like any program's.
-/// Where a token is asked for, such a page has none to read with; where a client certificate may stand in for it, the
-/// browser finds that our own is not for the page's name.
+/// A page can make its own name lead here. Its origin is then the host, and its GETs look like a program's. It has no
+/// token, and its browser finds that our certificate is not for that name. So the rule is strict without credentials.
 Status check_host(const http::Request& request, const Guard& guard) {
+    const auto name = boost::to_lower_copy(std::string(without_port(request.host)));
     const bool changes_from_page = request.method != "GET" && !request.origin.empty();
-    if (!guard.access.is_open() && !changes_from_page) return ok();
-    const auto name = host_name(request.host);
-    if (!can_be_a_strangers(name) || std::ranges::find(guard.names, name) != guard.names.end()) return ok();
+    if (!guard.access.is_open() && (!changes_from_page || is_private_name(name))) return ok();
+    const auto is_listed = [&name](const std::string& one) { return boost::iequals(one, name); };
+    if (is_own_name(name) || std::ranges::any_of(guard.names, is_listed)) return ok();
     return fail(Errc::invalid_argument,
-                fmt::format("the host name '{}' is not allowed, as a protection against DNS rebinding; to allow it, "
-                            "start penumbra serve with --admin-names {}",
+                fmt::format("the host name '{}' is not allowed, as a protection against DNS rebinding; use the IP "
+                            "address, or start penumbra serve with --admin-names {}",
                             name, name));
 }
 
@@ -71,6 +77,17 @@ http::Response who_are_you(const http::Request& request) {
 }  // namespace
 
 std::variant<Identity, http::Response> Guard::admit(const http::Request& request) const {
+    if (const auto origin = check_origin(request); !origin) return http::error_response(origin.error());
+    if (const auto host = check_host(request, *this); !host) return http::error_response(host.error());
+    if (access.is_open() && !request.peer) {
+        return http::error_response(request.peer.error(),
+                                    "use sudo, join that group, or start penumbra serve with --admin-tokens FILE", 403);
+    }
+    if (access.is_open() && request.relayed && !request.vouched) {
+        return http::error_response(
+            {Errc::invalid_argument, "this proxy has --admin-tokens, and the leader of its fleet has none"},
+            "use an operator's token, and give every proxy the same --admin-tokens", 403);
+    }
     auto identity = access.identify(request.authorization, request.certificate);
     if (!identity) return who_are_you(request);
     if (request.method != "GET" && identity->role == Role::viewer) {
@@ -78,9 +95,11 @@ std::variant<Identity, http::Response> Guard::admit(const http::Request& request
             {Errc::invalid_argument, fmt::format("'{}' is a viewer and cannot change anything", identity->name)},
             "use the token of an operator", 403);
     }
-    if (const auto origin = check_origin(request); !origin) return http::error_response(origin.error());
-    if (const auto host = check_host(request, *this); !host) return http::error_response(host.error());
     return std::move(*identity);
+}
+
+bool Guard::is_from_other_user(const http::Request& request) const {
+    return access.is_open() && !request.peer && check_origin(request) && check_host(request, *this);
 }
 
 }  // namespace penumbra::admin

@@ -125,7 +125,7 @@ class AdminTest : public ::testing::Test {
     }
 
     Answer ask(std::string_view method, std::string_view target, std::string_view body = "",
-               std::string_view headers = "", std::string_view host = "here") {
+               std::string_view headers = "", std::string_view host = "localhost") {
         RawClient client(at_);
         client.send(fmt::format("{} {} HTTP/1.1\r\nHost: {}\r\nConnection: close\r\n{}Content-Length: {}\r\n\r\n{}",
                                 method, target, host, headers, body.size(), body));
@@ -390,8 +390,9 @@ TEST_F(AdminTest, MistakesAreNamed) {
     const auto foreign =
         ask("POST", "/v1/migrations/acme/switch", R"({"to": "shadow_async"})", "Origin: http://evil.example\r\n");
     EXPECT_EQ(foreign.status, 400u);
-    EXPECT_EQ(ask("POST", "/v1/migrations/acme/switch", R"({"to": "shadow_async"})", "Origin: http://here\r\n").status,
-              200u);
+    EXPECT_EQ(
+        ask("POST", "/v1/migrations/acme/switch", R"({"to": "shadow_async"})", "Origin: http://localhost\r\n").status,
+        200u);
 }
 
 TEST_F(AdminTest, AStrangersPageIsNotTakenUnderANameOfItsOwn) {
@@ -406,9 +407,20 @@ TEST_F(AdminTest, AStrangersPageIsNotTakenUnderANameOfItsOwn) {
     EXPECT_EQ(ask("GET", "/v1/status", "", "", "evil.example:8080").status, 400u);
     EXPECT_EQ(ask("GET", "/livez", "", "", "evil.example:8080").status, 200u);
     EXPECT_EQ(ask("GET", "/v1/status", "", "", "ours.example").status, 200u);
-    for (const auto* host : {"127.0.0.1:8080", "[::1]:8080", "localhost:8080", "penumbra:8080",
-                             "penumbra.shop.svc.cluster.local:8080", "10.0.0.5", "ours.example"})
+    for (const auto* host : {"127.0.0.1:8080", "[::1]:8080", "localhost:8080", "10.0.0.5", "ours.example"})
         EXPECT_EQ(from(host).status, 404u) << host;
+}
+
+TEST_F(AdminTest, APageOfAnotherOriginCanOnlyLinkToUs) {
+    const auto status_for = [&](std::string_view site, std::string_view use) {
+        return ask("GET", "/v1/status", "", fmt::format("Sec-Fetch-Site: {}\r\nSec-Fetch-Dest: {}\r\n", site, use))
+            .status;
+    };
+    EXPECT_EQ(status_for("cross-site", "script"), 400u);
+    EXPECT_EQ(status_for("same-site", "iframe"), 400u);
+    EXPECT_EQ(status_for("cross-site", "document"), 200u);
+    EXPECT_EQ(status_for("same-origin", "empty"), 200u);
+    EXPECT_EQ(ask("GET", "/v1/events", "", "Origin: http://localhost:3000\r\n").status, 400u);
 }
 
 class AdminTokensTest : public AdminTest {
@@ -615,7 +627,7 @@ TEST_F(AdminTest, ASingleProcessIsItsOwnLeader) {
 TEST_F(AdminTest, EventsShowWhatThereIs) {
     ask("POST", "/v1/migrations", R"({"name": "acme", "tenants": ["x"]})");
     RawClient client(at_);
-    client.send("GET /v1/events HTTP/1.1\r\nHost: here\r\n\r\n");
+    client.send("GET /v1/events HTTP/1.1\r\nHost: localhost\r\n\r\n");
     const auto raw = client.read_until("\n\n");
     EXPECT_THAT(raw, HasSubstr("Content-Type: text/event-stream\r\n"));
     const auto data = raw.find("data: ");
@@ -763,7 +775,7 @@ TEST_F(AdminTest, GarbageIsAnsweredOrHungUpOn) {
         EXPECT_TRUE(answer.empty() || answer.starts_with("HTTP/1.1 400")) << answer;
     }
     RawClient large(at_);
-    large.send("POST /v1/migrations HTTP/1.1\r\nHost: x\r\nContent-Length: 99999999\r\n\r\n");
+    large.send("POST /v1/migrations HTTP/1.1\r\nHost: localhost\r\nContent-Length: 99999999\r\n\r\n");
     EXPECT_THAT(large.read_all(), StartsWith("HTTP/1.1 413"));
     RawClient long_header(at_);
     long_header.send("GET /v1/status HTTP/1.1\r\nX: " + std::string(20'000, 'x') + "\r\n\r\n");
@@ -793,7 +805,8 @@ TEST_F(AdminTest, SlowClientsDoNotStayForever) {
 TEST_F(AdminTest, OneConnectionManyRequests) {
     RawClient client(at_);
     client.send(
-        "GET /v1/status HTTP/1.1\r\nHost: x\r\n\r\nGET /v1/migrations HTTP/1.1\r\nHost: x\r\nConnection: "
+        "GET /v1/status HTTP/1.1\r\nHost: localhost\r\n\r\nGET /v1/migrations HTTP/1.1\r\nHost: "
+        "localhost\r\nConnection: "
         "close\r\n\r\n");
     const auto both = client.read_all();
     EXPECT_THAT(both, HasSubstr("\"version\""));

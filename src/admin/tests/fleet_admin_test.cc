@@ -196,7 +196,7 @@ TEST_F(FleetAdminTest, GainsAndLosesTheWorkflowRepeatedly) {
     start();
     for (int round = 0; round < 3; ++round) {
         elect("");
-        const auto relayed = send_and_hold("GET", {{std::string(http::kRelayedHeader), "1"}});
+        const auto relayed = send_and_hold("GET", {{std::string(http::kRelayedHeader), std::string(http::kVouched)}});
         attach();
         EXPECT_THAT(answer_to(relayed).body, HasSubstr("\"migrations\""));
         EXPECT_EQ(document("/v1/status").at("fleet").at("term"), 7);

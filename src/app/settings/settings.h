@@ -520,19 +520,20 @@ struct Settings {
   public:
     config::Setting<std::string> admin{
         registry, "admin",
-        "Address of the admin API and the dashboard. Without admin-tokens, anyone who can reach it "
-        "can move tenants.",
+        "Address of the admin API and the dashboard. Without admin-tokens, it serves only the user who runs Penumbra, "
+        "root and the group penumbra.",
         "127.0.0.1:8080"};
     config::Setting<std::filesystem::path> admin_tokens{
         registry, "admin-tokens",
         "YAML file of the admin API's users: NAME: {role: viewer or operator, token: SECRET}. A client certificate's "
         "common-name can replace the token. Required unless admin is a loopback address.",
         ""};
-    config::Setting<std::vector<std::string>> admin_names{registry,
-                                                          "admin-names",
-                                                          "Public hostnames through which browsers may send commands "
-                                                          "to the admin API. IP addresses and local names always work.",
-                                                          {}};
+    config::Setting<std::vector<std::string>> admin_names{
+        registry,
+        "admin-names",
+        "Further hostnames of the admin API. IP addresses, localhost and this host's name always work. With "
+        "admin-tokens, only browsers under a public name require it.",
+        {}};
     config::Setting<std::filesystem::path> live_config{
         registry, "live-config",
         "YAML file of live settings, which override all others. With it, changes of the settings, admin-tokens, "

@@ -67,6 +67,10 @@ void Process::thaw() const {
     Kernel::get().scheduler().apply_freezes();
 }
 
+void Process::set_user(unsigned user) const {
+    program_->user = user;
+}
+
 std::optional<ExitStatus> Process::exit_status() const {
     return program_->status;
 }

@@ -51,6 +51,9 @@ class Process {
     void freeze() const;
     void thaw() const;
 
+    /// Its sockets belong to this user from now on. Files have no owners.
+    void set_user(unsigned user) const;
+
     /// Empty while the process runs.
     std::optional<ExitStatus> exit_status() const;
     /// Empty if the process still runs after `timeout`.

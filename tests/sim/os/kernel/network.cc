@@ -79,6 +79,14 @@ std::vector<Socket*> Network::listeners(const Machine& machine, Address address)
     return found;
 }
 
+const Socket* Network::connection(const Machine& machine, Address local, Address remote) const {
+    for (const auto& [number, socket] : sockets_) {
+        const bool has_ends = socket->local() == local && socket->remote() == remote;
+        if (has_ends && socket->is_connected() && &socket->machine() == &machine) return socket;
+    }
+    return nullptr;
+}
+
 const Network::Opener* Network::opener(Address client) const {
     const auto found = openers_.find(client);
     return found == openers_.end() ? nullptr : &found->second;

@@ -65,6 +65,8 @@ class Network {
     std::uint16_t choose_port(Machine& machine);
     /// The sockets that listen on the machine for connections to `address`. Address 0 matches all.
     std::vector<Socket*> listeners(const Machine& machine, Address address) const;
+    /// The machine's connected socket with these ends, or null.
+    const Socket* connection(const Machine& machine, Address local, Address remote) const;
 
     void record_opener(Address client, const Thread& thread) { openers_[client] = {thread.program, thread.name}; }
     const Opener* opener(Address client) const;

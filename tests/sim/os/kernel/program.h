@@ -18,6 +18,7 @@ struct Program {
     std::string name;
     Machine* machine = nullptr;
     std::vector<Thread*> threads;
+    std::optional<uid_t> user;  ///< of its sockets; empty: the user who runs the simulation
 
     bool is_frozen = false;
     std::optional<ExitStatus> status;

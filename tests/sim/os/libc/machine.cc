@@ -2,7 +2,9 @@
 
 #include <cstring>
 
+#include <grp.h>
 #include <malloc.h>
+#include <pwd.h>
 #include <sys/resource.h>
 #include <sys/sysinfo.h>
 #include <sys/utsname.h>
@@ -47,6 +49,19 @@ int uname(utsname* names) noexcept {
     if (!Kernel::running()) return REAL(uname)(names);
     *names = {.sysname = "Linux", .release = "6.1.0", .version = "simulated", .machine = "simulated"};
     return gethostname(names->nodename, sizeof names->nodename);
+}
+
+/// The user database is empty.
+int getpwuid_r(uid_t user, passwd* entry, char* buffer, std::size_t size, passwd** found) {
+    if (!Kernel::running()) return REAL(getpwuid_r)(user, entry, buffer, size, found);
+    *found = nullptr;
+    return 0;
+}
+
+int getgrnam_r(const char* name, group* entry, char* buffer, std::size_t size, group** found) {
+    if (!Kernel::running()) return REAL(getgrnam_r)(name, entry, buffer, size, found);
+    *found = nullptr;
+    return 0;
 }
 
 int getrlimit(__rlimit_resource_t resource, rlimit* limit) noexcept {

@@ -5,11 +5,13 @@
 
 #include <arpa/inet.h>
 #include <fmt/format.h>
+#include <linux/netlink.h>
 #include <netdb.h>
 #include <netinet/tcp.h>
 #include <sys/socket.h>
 
 #include "sim/os/kernel/socket.h"
+#include "sim/os/kernel/socket_diag.h"
 #include "sim/os/libc/interpose.h"
 
 namespace penumbra::sim::libc {
@@ -79,6 +81,10 @@ int socket(int family, int type, int protocol) noexcept {
     auto* system = Kernel::running();
     if (!system) return REAL(socket)(family, type, protocol);
     if (family == AF_INET6) return to_libc(-EAFNOSUPPORT);
+    if (family == AF_NETLINK && protocol == NETLINK_SOCK_DIAG)
+        return system->descriptors()
+            .open<SocketDiag>(system->program(), system->scheduler(), system->network())
+            .number();
     if (family != AF_INET || (type & ~(SOCK_NONBLOCK | SOCK_CLOEXEC)) != SOCK_STREAM)
         system->unsupported("other sockets than TCP");
     Socket& opened = system->network().open_socket(system->program());
