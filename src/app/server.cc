@@ -346,6 +346,18 @@ Task<Result<std::string>> Server::check_removal(schema::SchemaObject subject) {
     co_return co_await own->coordinator().check_removal_of_rows({subject.keyspace, subject.name});
 }
 
+Task<Result<std::vector<std::string>>> Server::admit_role_change(std::string text) {
+    auto* own = workflow();
+    if (!own || !own->is_running()) co_return fail(Errc::shutting_down, "this proxy does not run the workflow");
+    co_return co_await own->role_guard().admit(std::move(text));
+}
+
+Task<Unit> Server::note_role_change(schema::AppliedRoleChange applied) {
+    auto* own = workflow();
+    if (own && own->is_running()) co_await own->role_guard().note(std::move(applied));
+    co_return Unit{};
+}
+
 Task<void> Server::on_pending_schema() {
     co_await run_on<Unit>(control_, [this] { return close_tables_without_ddl(); });
 }
@@ -418,6 +430,12 @@ Task<Status> Server::start_workers() {
     context_->on_pending_schema = [this] { return on_pending_schema(); };
     context_->check_removal = [this](const schema::SchemaObject& subject) {
         return run_on<Result<std::string>>(control_, [this, subject] { return check_removal(subject); });
+    };
+    context_->roles.admit = [this](const std::string& text) {
+        return run_on<Result<std::vector<std::string>>>(control_, [this, text] { return admit_role_change(text); });
+    };
+    context_->roles.note = [this](const schema::AppliedRoleChange& applied) {
+        return run_on<Unit>(control_, [this, applied] { return note_role_change(applied); });
     };
     context_->journal = journal_.get();
     context_->recent_writes = evidence_.recent_writes;

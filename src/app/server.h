@@ -98,6 +98,8 @@ class Server {
     /// See proxy::ProxyContext. Any shard.
     Task<void> on_pending_schema();
     Task<Result<std::string>> check_removal(schema::SchemaObject subject);
+    Task<Result<std::vector<std::string>>> admit_role_change(std::string text);
+    Task<Unit> note_role_change(schema::AppliedRoleChange applied);
     void reload_login_map();
     Task<Unit> close_tables_without_ddl();
     Status load_certificates();

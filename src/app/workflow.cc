@@ -213,6 +213,9 @@ Task<Status> Workflow::start() {
     surroundings.schema_turns = context_.schema_turns;
     surroundings.readiness = readiness_.get();
     coordinator_ = std::make_unique<control::Coordinator>(std::move(options), std::move(surroundings));
+    const auto& keyspace_map = context_.cluster(routing::Side::target).options().pool.keyspace_map;
+    readiness_->rights().attach(coordinator_->book(), keyspace_map && !keyspace_map->empty());
+    role_guard_.emplace(*readiness_, coordinator_->book(), context_.options.request_timeout / 2);
     replay_link_.emplace(*coordinator_, with_.clocks, fleet_, *context_.owed_schema,
                          std::bind_front(&Workflow::open_session, this));
     const auto create = [this] {
@@ -414,8 +417,8 @@ void Workflow::attach(admin::AdminServer& admin, admin::ApiOptions api) {
                                                          std::array{context_.cluster(routing::Side::source).session(),
                                                                     context_.cluster(routing::Side::target).session()});
     api.undo = repair_undo_.get();
-    role_copy_ =
-        std::make_unique<control::RoleCopy>(std::to_array(context_.clusters), role_names(with_.proxy.logins()));
+    role_copy_ = std::make_unique<control::RoleCopy>(std::to_array(context_.clusters), role_names(with_.proxy.logins()),
+                                                     readiness_->role_knowledge(Seconds(30)));
     api.roles = role_copy_.get();
     api.rollouts = rollouts_.get();
     api.journal_quota = settings_.journal_quota().bytes;
@@ -487,6 +490,7 @@ Task<void> Workflow::stop_commands() {
     detaching.spawn(stop_rollouts());
     if (admin_) detaching.spawn(admin_->detach());
     if (usage_keeper_) detaching.spawn(usage_keeper_->stop());
+    if (role_guard_) detaching.spawn(role_guard_->stop());
     if (statement_trimmer_) detaching.spawn(statement_trimmer_->stop());
     if (work_ && work_->sampler) detaching.spawn(stop_sampler());
     if (schema_keeper_) co_await schema_keeper_->stop();

@@ -10,6 +10,7 @@
 #include "app/webhook.h"
 #include "control/coordinator.h"
 #include "control/readiness/readiness.h"
+#include "control/readiness/role_guard.h"
 #include "control/readiness/statement_trimmer.h"
 #include "control/readiness/usage_keeper.h"
 #include "control/set_aside.h"
@@ -74,6 +75,7 @@ class Workflow {
     /// Whether the routes come from the coordinator.
     bool is_running() const { return is_running_; }
     control::Coordinator& coordinator() { return *coordinator_; }
+    control::RoleGuard& role_guard() { return *role_guard_; }
     Task<void> on_schema();
     /// Takes over the live settings.
     void apply_settings();
@@ -132,6 +134,7 @@ class Workflow {
     std::unique_ptr<control::Readiness> readiness_;
     std::unique_ptr<control::Coordinator> coordinator_;
     std::optional<ReplayLink> replay_link_;
+    std::optional<control::RoleGuard> role_guard_;
     std::unique_ptr<control::UsageKeeper> usage_keeper_;
     std::unique_ptr<control::StatementTrimmer> statement_trimmer_;
     std::unique_ptr<schema::SchemaKeeper> schema_keeper_;

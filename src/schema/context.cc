@@ -8,6 +8,11 @@ Task<void> publish_pending(std::function<Task<void>()> on_pending_schema) {
     if (on_pending_schema) co_await on_pending_schema();
 }
 
+Task<Result<std::vector<std::string>>> admit_role_change(RoleWatch watch, routing::Side to, std::string text) {
+    if (watch.admit && to == routing::Side::target) co_return co_await watch.admit(std::move(text));
+    co_return std::vector<std::string>(1, text);
+}
+
 Task<Result<std::string>> removal_refusal(RemovalCheck check, const cql::Statement* statement, std::string keyspace) {
     // A server drops no type that a table uses.
     const bool is_of_type = statement->schema && statement->schema->object == cql::SchemaStatement::Object::type;

@@ -3,6 +3,8 @@
 #include <array>
 #include <functional>
 #include <memory>
+#include <string>
+#include <vector>
 
 #include "cluster/cluster.h"
 #include "cql/ddl/translate.h"
@@ -17,6 +19,21 @@ namespace penumbra::schema {
 /// error means that this is not known.
 using RemovalCheck = std::function<Task<Result<std::string>>(SchemaObject)>;
 
+/// A role statement that both clusters have applied.
+struct AppliedRoleChange {
+    std::string text;                        ///< as the second cluster got it, before RoleWatch::admit
+    std::array<std::string, 2> hashes = {};  ///< by Side: of the password that it has set, where that is known
+    bool had_role = false;                   ///< a CREATE has found the role on the second cluster
+};
+
+/// Keeps role statements away from what other people have on the target. Both members may be empty. Any shard.
+struct RoleWatch {
+    /// The statements that the target gets for this qualified one: itself, or at least one narrower GRANT or REVOKE.
+    /// Errc::conflict says why it gets none.
+    std::function<Task<Result<std::vector<std::string>>>(std::string)> admit = {};
+    std::function<Task<Unit>(AppliedRoleChange)> note = {};
+};
+
 /// The dependencies of SchemaKeeper and SchemaCopy. The proxy shares them for the schema changes of clients.
 struct Context {
     std::array<cluster::Cluster*, 2> clusters{};  ///< by Side
@@ -30,12 +47,16 @@ struct Context {
     /// Closes and opens tables by OwedSchema::closed_tables(). May be empty.
     std::function<Task<void>()> on_pending_schema = {};
     RemovalCheck check_removal = {};  ///< may be empty
+    RoleWatch roles = {};
 
     cluster::Cluster& cluster(routing::Side side) const { return *clusters[static_cast<std::size_t>(side)]; }
 };
 
 /// Calls Context::on_pending_schema, if there is one.
 Task<void> publish_pending(std::function<Task<void>()> on_pending_schema);
+
+/// Calls RoleWatch::admit for the target. The source gets the statement as it is.
+Task<Result<std::vector<std::string>>> admit_role_change(RoleWatch watch, routing::Side to, std::string text);
 
 /// Asks `check` if the statement removes rows.
 Task<Result<std::string>> removal_refusal(RemovalCheck check, const cql::Statement* statement, std::string keyspace);

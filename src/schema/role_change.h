@@ -35,6 +35,7 @@ struct RoleOutcome {
         applied,     ///< also if there was nothing to remove
         exists,      ///< the cluster has such a role or membership already
         lacks_role,  ///< or the resource
+        foreign,     ///< RoleWatch has kept it from the cluster
         refused,
         login_refused,
         not_taken,  ///< the same statement may work later

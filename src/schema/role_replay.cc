@@ -115,7 +115,7 @@ Task<bool> RoleReplay::apply(OwedSchemaChange change) {
         co_return true;
     }
     RoleOutcome outcome{Kind::refused, "an earlier change of a role that it names is not applied"};
-    if (!is_held(change, parts)) outcome = co_await send(&change, &parts);
+    if (!is_held(change, parts)) outcome = co_await send_admitted(&change, &parts);
     if (outcome.kind == Kind::not_taken ||
         (outcome.kind == Kind::login_refused && ++refused_logins_[change.id] < kLoginTries)) {
         log_.warn("a cluster cannot apply a role change now; retrying",
@@ -181,7 +181,30 @@ Task<std::string> RoleReplay::read_newer_hash(const OwedSchemaChange* change, co
     co_return hash;
 }
 
-Task<RoleOutcome> RoleReplay::send(const OwedSchemaChange* change, const Parts* parts) const {
+Task<RoleOutcome> RoleReplay::send_admitted(const OwedSchemaChange* change, const Parts* parts) const {
+    using Kind = RoleOutcome::Kind;
+    const auto texts = co_await admit_role_change(context_.roles, change->to, parts->stored.text);
+    if (!texts && texts.error().code == Errc::conflict) co_return RoleOutcome{Kind::foreign, texts.error().what};
+    if (!texts) co_return outcome_of(texts.error());
+    AppliedRoleChange applied{change->sent ? change->sent->text : parts->stored.text};
+    RoleOutcome outcome;
+    for (const auto& text : texts.value()) {
+        auto part = *change;
+        if (text != parts->stored.text) {
+            part.statement = StoredRoleChange{parts->stored.sender, text, parts->stored.fingerprint}.encode();
+            if (part.sent) part.sent = std::make_shared<const SentChange>(SentChange{text, change->sent->login});
+        }
+        const Parts its(part);
+        outcome = co_await send(&part, &its, &applied.hashes);
+        if (outcome.kind != Kind::applied && outcome.kind != Kind::exists) co_return outcome;
+    }
+    applied.had_role = outcome.kind == Kind::exists;
+    if (context_.roles.note) co_await context_.roles.note(std::move(applied));
+    co_return outcome;
+}
+
+Task<RoleOutcome> RoleReplay::send(const OwedSchemaChange* change, const Parts* parts,
+                                   std::array<std::string, 2>* hashes) const {
     using Kind = RoleOutcome::Kind;
     const auto& statement = parts->statement;
     if (!change->sent && has_note(change->error, kSenderRefusedNote))
@@ -191,6 +214,12 @@ Task<RoleOutcome> RoleReplay::send(const OwedSchemaChange* change, const Parts* 
     const auto session = context_.cluster(change->to).session(change->sent ? change->sent->login : nullptr);
     if (change->sent && newer_hash.empty() && !is_hash_missing) {
         const auto reply = co_await send_role_statement(session.get(), change->sent->text, deadline());
+        if (!statement.hash.empty() && context_.roles.note) {
+            const auto own = context_.cluster(change->to).session();
+            hashes->fill(statement.hash);
+            auto hash = co_await read_hash(own.get(), statement.role, deadline());
+            (*hashes)[static_cast<std::size_t>(change->to)] = std::move(hash);
+        }
         co_return RoleOutcome::of(statement, reply);
     }
     const auto& hash = newer_hash.empty() ? statement.hash : newer_hash;
@@ -268,8 +297,8 @@ Task<void> RoleReplay::conclude(OwedSchemaChange change, const Parts* parts, Rol
     using Kind = RoleOutcome::Kind;
     using Reported = SchemaChangeRecord::Outcome;
     const bool is_done = outcome.kind == Kind::applied || outcome.kind == Kind::exists;
-    const bool stays =
-        !is_done && outcome.kind != Kind::lacks_role && (parts->statement.affects_logins() || is_held(change, *parts));
+    const bool stays = !is_done && outcome.kind != Kind::lacks_role && outcome.kind != Kind::foreign &&
+                       (parts->statement.affects_logins() || is_held(change, *parts));
     auto error = noted_error(change, outcome);
     if (stays && change.state == OwedSchemaChange::State::refused && change.error == error) co_return;
     report(change, !is_done ? Reported::failed : outcome.why.empty() ? Reported::same : Reported::nothing, outcome.why);

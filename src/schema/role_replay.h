@@ -1,5 +1,6 @@
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <map>
 #include <string>
@@ -41,7 +42,11 @@ class RoleReplay {
     bool is_held(const OwedSchemaChange& change, const Parts& parts) const;
     /// The hash that the first cluster has now, if no pending change explains it. Otherwise it is empty.
     Task<std::string> read_newer_hash(const OwedSchemaChange* change, const RoleStatement* statement) const;
-    Task<RoleOutcome> send(const OwedSchemaChange* change, const Parts* parts) const;
+    /// Sends what RoleWatch admits for the change, and tells it of a success.
+    Task<RoleOutcome> send_admitted(const OwedSchemaChange* change, const Parts* parts) const;
+    /// `hashes` gets those of a clear password that it has set.
+    Task<RoleOutcome> send(const OwedSchemaChange* change, const Parts* parts,
+                           std::array<std::string, 2>* hashes) const;
     Task<RoleOutcome> send_hashed(const OwedSchemaChange* change, cluster::Session* session, std::string text) const;
     /// Returns when a restart or the next leader would find this error.
     Task<void> store_error(OwedSchemaChange change, std::string error) const;

@@ -49,8 +49,9 @@ void read_role_options(const RoleTokens& tokens, std::size_t first, RoleStatemen
         parsed.sets_rights |= tokens.is(at, "superuser") || tokens.is(at, "nosuperuser") || tokens.is(at, "access");
         parsed.denies_superuser |=
             tokens.is(at, "nosuperuser") || (tokens.is(at, "superuser") && tokens.is(value, "false"));
-        if (tokens.is(at, "password") && tokens.is(at - 1, "hashed") && tokens.is(value, cql::TokenKind::string))
-            parsed.hash = tokens.decoded(value);
+        parsed.makes_superuser |= tokens.is(at, "superuser") && !tokens.is(value, "false");
+        if (tokens.is(at, "password") && tokens.is(value, cql::TokenKind::string))
+            (tokens.is(at - 1, "hashed") ? parsed.hash : parsed.password) = tokens.decoded(value);
     }
 }
 
@@ -109,10 +110,13 @@ RoleStatement RoleStatement::parse(std::string_view text) {
     if (is_grant) {
         name = tokens.size() - 1;
         read_granted(tokens, parsed);
+    } else if (tokens.is(0, "add")) {  // ADD IDENTITY '…' TO ROLE name
+        name = tokens.size() - 1;
     } else if (!tokens.is(1, "role") && !tokens.is(1, "user")) {
         return parsed;
     } else if (tokens.is(2, "if")) {
         name = tokens.is(3, "not") ? 5 : 4;
+        parsed.is_guarded = true;
     }
     if (!tokens.is_name(name)) return parsed;
     // Servers keep the case of a bare name after USER.

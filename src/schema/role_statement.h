@@ -19,8 +19,11 @@ struct RoleStatement {
     bool sets_login = false;
     bool sets_rights = false;  ///< SUPERUSER, or the data centres or addresses that have access
     bool denies_superuser = false;
+    bool makes_superuser = false;
+    bool is_guarded = false;    ///< IF EXISTS or IF NOT EXISTS
     bool sets_options = false;  ///< OPTIONS, which only a plugin understands
     std::string hash;           ///< of HASHED PASSWORD
+    std::string password;       ///< of PASSWORD; never logged or stored
     std::string parent;         ///< the role that is granted or revoked
     /// What is granted or revoked otherwise, as it is written.
     std::vector<std::string> permissions;

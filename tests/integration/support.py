@@ -161,6 +161,12 @@ def connect(contact_point: str, *, hosts: list[str] | None = None, timestamp_gen
         raise
 
 
+def hashed_password(session: Session, role: str) -> str:
+    """The option that gives a role on another cluster the same hash, as `roles copy` does."""
+    (row,) = session.execute("SELECT salted_hash FROM system_auth.roles WHERE role = %s", (role,))
+    return f"HASHED PASSWORD = '{row[0]}'"
+
+
 def eventually(condition: Callable[[], Any], what: str, within: float = 30.0, interval: float = 0.05) -> Any:
     """Waits until `condition` gives something true, and returns that. Says what it waited for, and what it last saw."""
     deadline = time.monotonic() + within

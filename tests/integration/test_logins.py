@@ -39,18 +39,20 @@ def guarded() -> Iterator[tuple[CassandraCluster, CassandraCluster]]:
         for name, version, address in ((f"{support.PREFIX}-auth-source", "4.1", f"{support.NET}.21"),
                                        (f"{support.PREFIX}-auth-target", "5.0", f"{support.NET}.22")):
             clusters.append(CassandraCluster.up(name, "--version", version, "--address", address, "--auth"))
+        password = "PASSWORD = 'r'"
         for cluster, writer in zip(clusters, ("writer", "scribe"), strict=True):
             session = support.connect(cluster.contact_point, auth_provider=SUPERUSER)
             for statement in (
                 f"CREATE KEYSPACE {KEYSPACE} WITH replication = {{'class': 'NetworkTopologyStrategy', 'replication_factor': 1}}",
                 f"CREATE TABLE {KEYSPACE}.t (k int PRIMARY KEY, v text)",
-                "CREATE ROLE reader WITH PASSWORD = 'r' AND LOGIN = true",
+                f"CREATE ROLE reader WITH {password} AND LOGIN = true",
                 f"CREATE ROLE {writer} WITH PASSWORD = 'w' AND LOGIN = true",
                 f"GRANT SELECT ON KEYSPACE {KEYSPACE} TO reader",
                 f"GRANT SELECT ON KEYSPACE {KEYSPACE} TO {writer}",
                 f"GRANT MODIFY ON KEYSPACE {KEYSPACE} TO {writer}",
             ):
                 session.execute(statement, timeout=60)
+            password = support.hashed_password(session, "reader")
             session.cluster.shutdown()
         yield clusters[0], clusters[1]
     finally:
@@ -220,7 +222,8 @@ def test_roles_follow_their_tenants(penumbra, guarded, logins, connect) -> None:
     app = connect(process, auth_provider=as_user("App", "first-secret"))
     app.execute("UPDATE moving.t SET v = 1 WHERE tenant = 'acme'")
     assert 'GRANT MODIFY ON TABLE moving.t TO "App"' in tenants.closed_gates(process, "run", "acme")["users_ready"]
-    process.cli("roles", "copy")
+    assert "has revoked MODIFY ON TABLE moving.t from App" in str(tenants.failure(process, "roles", "copy")["manual"])
+    process.cli("roles", "copy", "--adopt", "App")
     process.cli("run", "acme")
     assert app.execute(read).one().v == 1
 
@@ -271,6 +274,13 @@ def test_the_grants_that_check_names_are_enough_for_a_move(penumbra, guarded, co
             process.cli("check", "-o", "json")
         found = {one["check"]: one["detail"] for one in refused.value.json["checks"]}
         assert "system.truncated" in found[f"{scylla}_rights"]
+
+        def grant_for_roles(part: int) -> None:
+            for side, admin in admins.items():
+                for grant in re.findall(r"GRANT [^;]+;", found[f"{side}_roles"].split("to this cluster")[part]):
+                    admin.execute(grant)
+
+        grant_for_roles(0)
         for side, admin in admins.items():
             for grant in re.findall(r"GRANT [^;]+;", found[f"{side}_rights"]):
                 admin.execute(grant)
@@ -309,19 +319,12 @@ def test_the_grants_that_check_names_are_enough_for_a_move(penumbra, guarded, co
         def users() -> dict:
             return next(one for one in process.http("GET", "/v1/check")[1]["checks"] if one["check"] == "users")
 
-        def grant_for_roles(part: int) -> None:
-            for side, admin in admins.items():
-                for grant in re.findall(r"GRANT [^;]+;", found[f"{side}_roles"].split("to this cluster")[part]):
-                    admin.execute(grant)
-
         def is_copied() -> bool:
             return not [step for step in process.http("POST", "/v1/roles/copy", {})[1]["steps"] if step["error"]]
 
-        # The servers cache permissions, so each GRANT takes a moment.
-        grant_for_roles(0)
-        support.eventually(lambda: "HASHED PASSWORD" in str(process.http("GET", "/v1/roles/diff")), "diff", interval=0.5)
+        assert "HASHED PASSWORD" in str(process.http("GET", "/v1/roles/diff"))
         assert "nightly cannot log in on the target" in users()["detail"]
-        grant_for_roles(1)
+        grant_for_roles(1)  # The servers cache permissions, so each GRANT takes a moment.
         support.eventually(is_copied, "the roles are copied", interval=0.5)
         assert process.http("GET", "/v1/roles/diff")[1]["steps"] == []
         support.eventually(lambda: "no SELECT permission" not in users()["detail"], "the last GRANT", interval=0.5)

@@ -73,9 +73,10 @@ def clusters():
 @pytest.fixture(scope="module")
 def admins(clusters):
     sessions = {side: support.connect(one.contact_point, auth_provider=SUPERUSER) for side, one in clusters.items()}
-    for session in sessions.values():
-        for user in RIGHTS:
-            session.execute(f"CREATE ROLE {user} WITH LOGIN = true AND PASSWORD = 'secret'")
+    for user in RIGHTS:
+        sessions["source"].execute(f"CREATE ROLE {user} WITH LOGIN = true AND PASSWORD = 'secret'")
+        password = support.hashed_password(sessions["source"], user)
+        sessions["target"].execute(f"CREATE ROLE {user} WITH LOGIN = true AND {password}")
     yield sessions
     for session in sessions.values():
         session.cluster.shutdown()

@@ -114,9 +114,11 @@ class Setting:
 
     def _create_role(self, name: str, sides: tuple[str, ...], option: str) -> PlainTextAuthProvider:
         login = PlainTextAuthProvider(f"{name}_{self._suffix}", "first")
+        password = f"PASSWORD = '{login.password}'"
         for ring in (self._rings[side] for side in sides):
             self._cleanup.callback(ring.execute, f"DROP ROLE IF EXISTS {login.username}")
-            ring.execute(
-                f"CREATE ROLE {login.username} WITH LOGIN = true AND PASSWORD = '{login.password}' AND {option}"
-            )
+            ring.execute(f"CREATE ROLE {login.username} WITH LOGIN = true AND {password} AND {option}")
+            # The second cluster gets the same hash, as from `roles copy`.
+            ((salted,),) = ring.read(f"SELECT salted_hash FROM system_auth.roles WHERE role = '{login.username}'")
+            password = f"HASHED PASSWORD = '{salted}'"
         return login

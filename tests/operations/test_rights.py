@@ -73,9 +73,6 @@ def test_a_user_creates_a_table_while_the_target_is_down(begin, restarts: bool) 
     it = begin()
     creator = it.create_user("creator", rights=("CREATE",))
     guest = it.create_user("guest", rights=())
-    if restarts:  # Penumbra then recognises the creator by its hash, which `roles copy` also makes equal.
-        ((salted,),) = it.source.read(f"SELECT salted_hash FROM system_auth.roles WHERE role = '{creator.username}'")
-        it.target.execute(f"ALTER ROLE {creator.username} WITH HASHED PASSWORD = '{salted}'")
     application = it.twins.proxied
     table = f"{application.keyspace}.coupons"
     sessions = [it.connect_beside(application, login) for login in (creator, guest)]

@@ -2,6 +2,7 @@
 
 #include <boost/json.hpp>
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "admin/documents/json.h"
 #include "admin/handlers/api.h"
@@ -35,17 +36,21 @@ Result<control::RoleCopy::Request> parse_role_request(const http::Request& reque
         TRY(to, body.text("to"));
         TRY(parsed.dry_run, body.boolean("dry_run"));
         TRY(parsed.overwrites_passwords, body.boolean("overwrite_passwords"));
+        TRY(parsed.adopted.patterns, body.texts("adopt"));
         TRY(body.finish());
     }
     if (to && to != "source" && to != "target") return fail(Errc::invalid_argument, "`to` must be source or target");
     const auto usual = routing::other(routing::primary_of(coordinator.options().default_phase));
     parsed.to = !to ? usual : to == "source" ? routing::Side::source : routing::Side::target;
-    if (to || !has_taken_over(coordinator, usual)) return parsed;
-    if (request.method == "GET") {
-        parsed.to = routing::other(usual);
-    } else {
-        parsed.needs_side = true;
+    parsed.is_diff = request.method == "GET";
+    if (!to && has_taken_over(coordinator, usual)) {
+        parsed.needs_side = !parsed.is_diff;
+        if (parsed.is_diff) parsed.to = routing::other(usual);
     }
+    parsed.is_primary = parsed.to != usual || std::ranges::any_of(coordinator.list(), [&](const auto& one) {
+                            return routing::primary_of(one.phase) == parsed.to;
+                        });
+    parsed.keeps_dropped = parsed.is_primary && !to && parsed.to == usual;
     return parsed;
 }
 
@@ -70,6 +75,8 @@ Task<Result<http::Response>> Api::copy_roles(Call call) {
     if (!asked.dry_run) {
         auto entry = control::done_entry("roles copy", call.by);
         entry.reason = fmt::format("to the {}", routing::to_string(asked.to));
+        if (!asked.adopted.patterns.empty())
+            entry.reason += fmt::format(", adopting {}", fmt::join(asked.adopted.patterns, ", "));
         if (!done) {
             entry.error = done.error().what;
         } else if (!std::ranges::all_of(done.value().steps, [](const auto& step) { return step.error.empty(); })) {

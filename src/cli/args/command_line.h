@@ -126,6 +126,7 @@ struct Command {
     bool repair = false;
     bool discard_newer = false;
     bool overwrite_passwords = false;
+    std::vector<std::string> adopted_roles;
     bool restart = false;
     bool in_doubt = false;
     std::uint64_t sample_percent = 100;

@@ -17,6 +17,8 @@ Request roles_request(const Command& command) {
                     "/v1/roles/copy",
                     {{"dry_run", command.dry_run}, {"overwrite_passwords", command.overwrite_passwords}}};
     if (!command.cluster.empty()) request.body["to"] = command.cluster;
+    if (const auto& roles = command.adopted_roles; !roles.empty())
+        request.body["adopt"] = boost::json::array(roles.begin(), roles.end());
     return request;
 }
 

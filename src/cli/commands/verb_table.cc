@@ -150,8 +150,7 @@ const VerbRow kVerbs[] = {
       {"--table PATTERN", &Command::tables, "Also take these tables, created directly on the target; repeatable"}}},
     {Verb::roles_diff, Topic::inspect, Takes::nothing, run_roles, "roles diff", "",
      "List the roles, memberships and grants that the other cluster lacks",
-     "It also lists what a role may do only there. Passwords are not compared: the gate users_ready tries real "
-     "logins.\n"
+     "It also lists what a role may do only there. The gate users_ready compares the passwords.\n"
      "Exit status 1 when there is a difference.\n\n"
      "Examples:\n  penumbra roles diff\n  penumbra roles diff --to source", {kRolesTo}},
     {Verb::roles_copy, Topic::prepare, Takes::nothing, run_roles, "roles copy", "",
@@ -162,7 +161,9 @@ const VerbRow kVerbs[] = {
      "Examples:\n  penumbra roles copy --dry-run\n  penumbra roles copy",
      {kShowStatements,
       {"--overwrite-passwords", &Command::overwrite_passwords,
-       "Also copy the password hashes of roles that exist there"},
+       "Also copy the password hashes of your roles that have a newer one there"},
+      {"--adopt ROLE", &Command::adopted_roles,
+       "This role is yours on both clusters: copy its password and all its grants; repeatable, with * for any"},
       kRolesTo}},
     {Verb::journal_status, Topic::inspect, Takes::nothing, shows("/v1/journal", render_journal), "journal status", "",
      "Show each cluster's pending writes and their replay rate",

@@ -57,7 +57,7 @@ std::string role_grant_advice(const cluster::OwnRights& own, const cql::Schema& 
     if (own.unlimited) return {};
     std::vector<std::string> said;
     if (const auto grants = grants_to_read_roles(own, there); !grants.empty())
-        said.push_back(fmt::format("`roles diff` and `roles copy` need: {}", fmt::join(grants, " ")));
+        said.push_back(fmt::format("users_ready, `roles diff` and `roles copy` need: {}", fmt::join(grants, " ")));
     if (const auto grants = grants_to_copy_roles(own, there); !grants.empty()) {
         said.push_back(
             fmt::format("`roles copy` to this cluster needs superuser permissions; revoke them afterwards: {}",

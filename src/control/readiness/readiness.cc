@@ -27,6 +27,16 @@ Task<GateResult> Readiness::judge_new_rights(routing::Side next_primary, std::se
     co_return GateResult{MoveGate::users_ready, false, describe(findings.gained), Remedy::decide_rights};
 }
 
+RoleCopy::Knowledge Readiness::role_knowledge(Nanos timeout) {
+    const auto refresh = [this, timeout] {
+        forget_answers();
+        return rights_.read_both(Deadline::in(Shard::here().clock(), timeout));
+    };
+    return {&rights_.ledger(), refresh, [this](const auto& source, const auto& target, const auto& adopted) {
+                return rights_.own_part(source, target, adopted);
+            }};
+}
+
 void Readiness::forget_answers() {
     for (const auto side : routing::kSides) answers(side).forget();
 }

@@ -12,6 +12,7 @@
 #include "control/readiness/rights_check.h"
 #include "control/readiness/statement_gate.h"
 #include "control/readiness/user_gate.h"
+#include "control/roles/role_copy.h"
 #include "proxy/client/client_identity.h"
 #include "sync/jobs/write_samples.h"
 
@@ -34,6 +35,9 @@ class Readiness {
     void forget_answers();
 
     RightsCheck& rights() { return rights_; }
+
+    /// For `roles copy`.
+    RoleCopy::Knowledge role_knowledge(Nanos timeout);
 
     void set_logins(proxy::LoginPolicy logins) { logins_ = std::move(logins); }
     /// The setting usage-window.

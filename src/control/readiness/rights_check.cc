@@ -1,14 +1,17 @@
 #include "control/readiness/rights_check.h"
 
 #include <algorithm>
+#include <functional>
 #include <iterator>
+#include <ranges>
 #include <utility>
 
 #include <fmt/format.h>
 
 #include "base/inject.h"
 #include "control/readiness/verdict.h"
-#include "cql/language/rewrite.h"
+#include "control/roles/role_plan.h"
+#include "control/store/book.h"
 #include "runtime/async.h"
 #include "sync/io/requester.h"
 
@@ -24,6 +27,8 @@ constexpr Nanos kServerCache = Seconds(5);
 constexpr Nanos kAttemptValidity = Seconds(600);
 /// A server's cache may last longer, and must not close a gate for good.
 constexpr Nanos kDifferenceValidity = Seconds(60);
+/// The id under which the password of a new cluster is tried.
+constexpr std::uint64_t kFactoryLogin = 0;
 
 }  // namespace
 
@@ -32,9 +37,15 @@ void RightsCheck::configure(Side login_side, cluster::AcceptedUsers accepted) {
     accepted_ = std::move(accepted);
 }
 
+void RightsCheck::attach(Book& book, bool hides_keyspaces) {
+    book_ = &book;
+    hides_keyspaces_ = hides_keyspaces;
+    ledger_.keep_in(book);
+}
+
 std::string RightsCheck::hash_of(Side side, const std::string& user) const {
     const auto& catalog = known(side).roles;
-    return catalog && catalog->roles.contains(user) ? catalog->roles.at(user).hash : "";
+    return catalog ? catalog->hash_of(user) : "";
 }
 
 Task<Status> RightsCheck::read(Side side, Deadline by) {
@@ -43,7 +54,7 @@ Task<Status> RightsCheck::read(Side side, Deadline by) {
     const auto turn = co_await cluster.turns.take(SIZE_MAX);
     if (cluster.last_read > begun_before) co_return ok();
     const auto number = ++cluster.reads_begun;
-    const auto seen = usage_.logins();
+    auto seen = usage_.logins();
     std::vector<cluster::LoginPtr> users;
     for (const auto& one : seen) {
         const auto& login = one.logins[static_cast<std::size_t>(side)];
@@ -58,7 +69,13 @@ Task<Status> RightsCheck::read(Side side, Deadline by) {
         attempt.hash.reset();
         attempt.due_at = {};
     }
+    has_news_ |= !cluster.roles || cluster.roles->read_at != read.value().read_at;
     cluster.roles = std::move(read).value();
+    if (cluster.roles->is_complete && cluster.roles->can_log_in(kDefaultSuperuser) &&
+        !accepted_.contains(kDefaultSuperuser) && target_user() != kDefaultSuperuser) {
+        const auto factory = cluster::plain_login({kDefaultSuperuser, kDefaultSuperuser});
+        seen.push_back({kFactoryLogin, kDefaultSuperuser, {factory, factory}, {}});
+    }
     auto tried = co_await try_passwords(side, &seen, by);
     if (tried) cluster.last_read = number;
     co_return tried;
@@ -68,11 +85,168 @@ Task<Status> RightsCheck::read_both(Deadline by) {
     auto first = co_await read(login_side_, by);
     if (!has_logins()) co_return ok();
     auto second = co_await read(routing::other(login_side_), by);
-    co_return first ? second : first;
+    if (!first || !second) co_return first ? second : first;
+    if (!catalog(Side::source)->checks_passwords || !catalog(Side::target)->checks_passwords) co_return ok();
+    AWAIT_OK(ledger_.load());
+    co_await learn();
+    co_return ok();
+}
+
+std::optional<bool> RightsCheck::accepts(Side side, std::uint64_t login) const {
+    const auto attempt = known(side).attempts.find(login);
+    if (attempt == known(side).attempts.end() || attempt->second.hash != hash_of(side, attempt->second.user))
+        return std::nullopt;
+    return attempt->second.is_accepted;
+}
+
+HashPair RightsCheck::hashes_of(const std::string& role) const {
+    return hash_pair(hash_of(Side::source, role), hash_of(Side::target, role));
+}
+
+bool RightsCheck::has_same_password(const std::string& user) const {
+    const auto now = hashes_of(user);
+    if (now == HashPair()) return false;
+    if (now[0] == now[1]) return true;
+    const auto proven = ledger_.of(user).same_password;
+    const auto set_at = password_set_at_.find(user);
+    // A read from before a change through the proxy has the old hash, and a lost cluster is not read again.
+    return std::ranges::all_of(routing::kSides, [&](Side side) {
+        const auto at = static_cast<std::size_t>(side);
+        return proven[at] == now[at] || (set_at != password_set_at_.end() && set_at->second > catalog(side)->read_at);
+    });
+}
+
+void RightsCheck::note_password(const std::string& role, HashPair hashes) {
+    auto record = ledger_.of(role);
+    record.same_password = std::move(hashes);
+    ledger_.note(role, std::move(record));
+    login_proofs_.erase(role);
+    password_set_at_[role] = Shard::here().now();
+    std::erase_if(password_set_at_, [this](const auto& one) { return !ledger_.all().contains(one.first); });
+}
+
+bool RightsCheck::is_stated_own(const std::string& role) const {
+    const auto record = ledger_.all().find(role);
+    const auto& [to_source, to_target] = logins_.names;
+    return (record != ledger_.all().end() && record->second.is_own) || to_source.contains(role) ||
+           std::ranges::any_of(to_target, [&](const auto& one) { return one.second.username == role; });
+}
+
+OwnPart RightsCheck::own_data() const {
+    OwnPart ours;
+    if (book_) ours.add_data(book_->tables(), {schema(Side::source), schema(Side::target)}, hides_keyspaces_);
+    return ours;
+}
+
+OwnPart RightsCheck::own_part() const {
+    const RoleCatalog unknown;
+    const auto* source = catalog(Side::source);
+    return own_part(source ? *source : unknown, *catalog(Side::target), {});
+}
+
+OwnPart RightsCheck::own_part(const RoleCatalog& source, const RoleCatalog& target,
+                              const cluster::AcceptedUsers& adopted) const {
+    auto ours = own_data();
+    ours.add_roles(source, target, target_user(),
+                   [&](const std::string& role) { return is_stated_own(role) || adopted.contains(role); });
+    // Anybody may know the factory password, so it shows only that nobody has claimed the role.
+    ours.is_unclaimed = !ours.is_shared() && accepts(Side::target, kFactoryLogin) == true;
+    if (ours.is_unclaimed) ours.foreign_roles.erase(kDefaultSuperuser);
+    return ours;
+}
+
+void RightsCheck::learn_passwords() {
+    const auto read_at = std::min(catalog(Side::source)->read_at, catalog(Side::target)->read_at);
+    const auto prove = [&](const std::string& user, HashPair hashes) {
+        auto record = ledger_.of(user);
+        record.same_password = std::move(hashes);
+        if (!ledger_.was_noted_since(user, read_at)) ledger_.put(user, std::move(record));
+    };
+    std::erase_if(login_proofs_, [&](const auto& one) {
+        const auto& [user, proof] = one;
+        if (proof.hashes != hashes_of(user)) return true;
+        const bool is_refuted = std::ranges::any_of(routing::kSides, [&](Side side) {
+            return accepts(side, proof.login) == false && catalog(side)->can_log_in(user);
+        });
+        if (is_refuted) prove(user, proof.replaced);
+        return is_refuted;
+    });
+    for (const auto& user : catalog(Side::target)->roles | std::views::keys) {
+        if (auto hashes = hashes_of(user); !hashes[0].empty() && hashes[0] == hashes[1]) prove(user, std::move(hashes));
+    }
+    for (const auto& [login, attempt] : known(Side::target).attempts) {
+        const auto& user = attempt.user;
+        if (accepts(Side::source, login) != true || accepts(Side::target, login) != true) continue;
+        auto record = ledger_.of(user);
+        const auto hashes = hashes_of(user);
+        if (hashes != HashPair() && hashes != record.same_password && !ledger_.was_noted_since(user, read_at)) {
+            login_proofs_[user] = {login, hashes, record.same_password};
+            record.same_password = hashes;
+        }
+        const bool may_be_factory = user == kDefaultSuperuser && accepts(Side::target, kFactoryLogin) != false;
+        record.is_own |= !may_be_factory;
+        ledger_.put(user, std::move(record));
+    }
+}
+
+void RightsCheck::learn_owners() {
+    const auto& target = *catalog(Side::target);
+    if (!target.is_complete) return;
+    const auto ours = own_part();
+    const auto mapped = mapped_names(logins_, Side::target);
+    std::set<std::string> names;
+    names.insert_range(ledger_.all() | std::views::keys);
+    names.insert_range(target.roles | std::views::keys);
+    for (const auto& name : names) {
+        auto record = ledger_.of(name);
+        if (target.roles.contains(name)) {
+            // These are ours only as long as the settings or the factory password say so.
+            const bool is_passing = name == target_user() || std::ranges::contains(mapped | std::views::values, name) ||
+                                    (name == kDefaultSuperuser && accepts(Side::target, kFactoryLogin) == true);
+            record.is_own |= !is_passing && !ours.foreign_roles.contains(name);
+        } else if (!ledger_.was_noted_since(name, target.read_at)) {
+            // Somebody else may create the next role of this name.
+            record.is_own = false;
+            record.same_password = {};
+        }
+        ledger_.put(name, std::move(record));
+    }
+}
+
+void RightsCheck::learn_grants(Side side) {
+    const auto at = static_cast<std::size_t>(side);
+    const auto& from = *catalog(routing::other(side));
+    const auto& to = *catalog(side);
+    if (!from.is_complete || !to.is_complete || !schema(side)) return;
+    RolePlanOptions options{probes_[at]->own_user(), mapped_names(logins_, side)};
+    options.side = side;
+    options.schema = schema(side);
+    options.ours = own_part();
+    options.records = &ledger_.all();
+    auto had = plan_roles(from, to, options).had;
+    for (const auto& name : ledger_.all() | std::views::keys) had.try_emplace(name);
+    for (auto& [name, keys] : had) {
+        auto record = ledger_.of(name);
+        if (ledger_.was_noted_since(name, std::min(from.read_at, to.read_at))) continue;
+        record.had[at] = std::move(keys);
+        ledger_.put(name, std::move(record));
+    }
+}
+
+Task<void> RightsCheck::learn() {
+    if (catalog(Side::source) && catalog(Side::target) && std::exchange(has_news_, false)) {
+        learn_passwords();
+        learn_owners();
+        for (const auto side : routing::kSides) learn_grants(side);
+    }
+    co_await ledger_.save();
 }
 
 Task<Status> RightsCheck::try_password(Side side, const proxy::UsageRecord::Login* login, Deadline by) {
-    AWAIT_VALUE(const auto answer, probes_[static_cast<std::size_t>(side)]->log_in(login->logins.front(), by));
+    auto tried = co_await probes_[static_cast<std::size_t>(side)]->log_in(login->logins.front(), by);
+    // Cassandra checks its default superuser at QUORUM, which may be down. The password then stays unproven.
+    if (!tried && login->id == kFactoryLogin) co_return ok();
+    CO_TRY(const auto answer, std::move(tried));
     const auto hash = hash_of(side, login->user);
     auto& others = known(routing::other(side)).attempts;
     const bool differs = others.contains(login->id) && others.at(login->id).is_accepted != answer.is_accepted;
@@ -84,8 +258,13 @@ Task<Status> RightsCheck::try_password(Side side, const proxy::UsageRecord::Logi
         due_at = now + kDifferenceValidity;
         others.at(login->id).due_at = std::min(others.at(login->id).due_at, due_at);
     }
+    auto changed_at = place->second.changed_at;
+    if (place->second.hash && place->second.hash != hash) changed_at = now;
+    // The old password may stay in a cache for any time, so these pauses double.
+    if (changed_at && answer.is_accepted) due_at = std::min(due_at, now + std::max(kServerCache, now - *changed_at));
     if (is_new || place->second.hash != hash) due_at = now + kServerCache;
-    place->second = {login->user, hash, answer.is_accepted, due_at};
+    place->second = {login->user, hash, answer.is_accepted, due_at, changed_at};
+    has_news_ = true;
     co_return ok();
 }
 
@@ -126,10 +305,13 @@ void RightsCheck::add_old_passwords(Side next_primary, std::vector<NewRight>& ou
             continue;
         const bool is_named = std::ranges::count(out, there.user, &NewRight::user) > 0;
         if (is_named || accepted_.contains(there.user)) continue;
-        out.push_back({there.user, "",
-                       fmt::format("the {} has another password of {} than the {} (ALTER ROLE {} WITH PASSWORD)",
-                                   routing::to_string(next_primary), there.user, routing::to_string(current),
-                                   cql::identifier(there.user))});
+        // new_passwords() knows the exceptions for a role that no client has used.
+        if (id == kFactoryLogin && !has_same_password(there.user)) continue;
+        out.push_back(
+            {there.user, "",
+             fmt::format("the {} has another password of {} than the {} ({})", routing::to_string(next_primary),
+                         there.user, routing::to_string(current),
+                         password_remedy(*catalog(current), *catalog(next_primary), next_primary, there.user))});
     }
 }
 
@@ -181,6 +363,11 @@ std::optional<RightsCheck::Findings> RightsCheck::compare(Side next_primary, std
         }
     }
     if (has_tables) add_old_passwords(next_primary, findings.gained);
+    for (auto& one : new_passwords(*current, *next, change, std::bind_front(&RightsCheck::has_same_password, this))) {
+        // A finding about one keyspace must not hide this one from the migrations of the others.
+        const auto hides = [&](const NewRight& other) { return other.user == one.user && other.keyspace.empty(); };
+        if (one.user.empty() || std::ranges::none_of(findings.gained, hides)) findings.gained.push_back(std::move(one));
+    }
     if (findings.advice.empty() && !(current->is_complete && next->is_complete)) {
         findings.advice =
             "new rights are checked only for users that have connected, because Penumbra's user cannot list the "

@@ -10,6 +10,8 @@
 
 #include "control/readiness/cluster_probe.h"
 #include "control/roles/new_rights.h"
+#include "control/roles/own_part.h"
+#include "control/roles/role_ledger.h"
 #include "proxy/shard/login_policy.h"
 #include "proxy/stats/usage.h"
 #include "runtime/turnstile.h"
@@ -17,7 +19,7 @@
 namespace penumbra::control {
 
 /// Knows the roles of both clusters as they were read last, and finds the rights that a change of the primary would
-/// give. It also finds a user whose passwords differ. Control shard.
+/// give. It also finds the users whose passwords may differ, and keeps the RoleLedger up to date. Control shard.
 class RightsCheck {
   public:
     /// Each costs the server a hash. One read() tries every new password, and this many others again.
@@ -34,18 +36,35 @@ class RightsCheck {
 
     /// `login_side` is the primary of the setting `phase`.
     void configure(routing::Side login_side, cluster::AcceptedUsers accepted);
+    /// The store gets the ledger, and says which tables are ours. `hides_keyspaces` is true with map-keyspace.
+    void attach(Book& book, bool hides_keyspaces);
     /// False if the cluster that would check the clients' passwords is known to ask for none.
     bool has_logins() const { return !known(login_side_).roles || known(login_side_).roles->checks_passwords; }
     cql::SchemaPtr schema(routing::Side side) const { return probes_[static_cast<std::size_t>(side)]->schema(); }
 
     /// Returns when a read that began after this call has ended. A failure keeps the earlier roles.
     Task<Status> read(routing::Side side, Deadline by);
-    /// Reads both clusters, unless the clients have no logins.
+    /// Reads both clusters and learns from them, unless the clients have no logins.
     Task<Status> read_both(Deadline by);
+    /// Stores what the last reads show. The ledger must be loaded.
+    Task<void> learn();
     /// Nothing until both clusters have been read.
     std::optional<Findings> compare(routing::Side next_primary, std::set<proxy::UsedTable> tables) const;
     /// The users that would lose a right on these tables. Nothing unless all roles of both clusters have been read.
     std::optional<std::vector<std::string>> losers(routing::Side next_primary, std::set<proxy::UsedTable> tables) const;
+
+    RoleLedger& ledger() { return ledger_; }
+    /// Null until the cluster has been read.
+    const RoleCatalog* catalog(routing::Side side) const { return known(side).roles ? &*known(side).roles : nullptr; }
+    /// Whether the ledger or the login map says that the target's role is ours.
+    bool is_stated_own(const std::string& role) const;
+    /// Only the keyspaces and tables.
+    OwnPart own_data() const;
+    /// By the last reads, or by these catalogs. `adopted` are ours too.
+    OwnPart own_part() const;
+    OwnPart own_part(const RoleCatalog& source, const RoleCatalog& target, const cluster::AcceptedUsers& adopted) const;
+    /// Both clusters have just got the same password for this role.
+    void note_password(const std::string& role, HashPair hashes);
 
   private:
     /// A cluster's answer to one password of a client.
@@ -55,6 +74,13 @@ class RightsCheck {
         std::optional<std::string> hash;
         bool is_accepted = false;
         SteadyTime due_at;
+        std::optional<SteadyTime> changed_at = {};  ///< when another hash was first seen
+    };
+    /// A login that both clusters have accepted. That may have been a server's cache, so a refusal takes it back.
+    struct LoginProof {
+        std::uint64_t login = 0;
+        HashPair hashes;
+        HashPair replaced;  ///< what the ledger had before
     };
     struct Known {
         std::optional<RoleCatalog> roles;
@@ -66,9 +92,17 @@ class RightsCheck {
 
     Known& known(routing::Side side) { return known_[static_cast<std::size_t>(side)]; }
     const Known& known(routing::Side side) const { return known_[static_cast<std::size_t>(side)]; }
+    std::string target_user() const { return probes_[static_cast<std::size_t>(routing::Side::target)]->own_user(); }
     std::string hash_of(routing::Side side, const std::string& user) const;
     Task<Status> try_passwords(routing::Side side, const std::vector<proxy::UsageRecord::Login>* seen, Deadline by);
     Task<Status> try_password(routing::Side side, const proxy::UsageRecord::Login* login, Deadline by);
+    /// Nothing if the login has not been tried with the role's present hash.
+    std::optional<bool> accepts(routing::Side side, std::uint64_t login) const;
+    HashPair hashes_of(const std::string& role) const;
+    bool has_same_password(const std::string& user) const;
+    void learn_passwords();
+    void learn_owners();
+    void learn_grants(routing::Side side);
     PrimaryChange change_of(routing::Side next_primary, std::set<proxy::UsedTable> tables) const;
     void add_old_passwords(routing::Side next_primary, std::vector<NewRight>& out) const;
 
@@ -78,6 +112,12 @@ class RightsCheck {
     routing::Side login_side_ = routing::Side::source;
     cluster::AcceptedUsers accepted_;
     std::array<Known, 2> known_;
+    const Book* book_ = nullptr;
+    bool hides_keyspaces_ = false;
+    RoleLedger ledger_;
+    std::map<std::string, LoginProof> login_proofs_;     ///< by user
+    std::map<std::string, SteadyTime> password_set_at_;  ///< by note_password()
+    bool has_news_ = false;                              ///< for learn()
 };
 
 /// The users' names on `next_primary`, by their names on the other cluster. Both parts of the login map count.

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <ranges>
 #include <string_view>
 
 #include <fmt/format.h>
@@ -44,16 +45,6 @@ Access present_access(const RoleCatalog& catalog, const std::string& user) {
     auto access = access_of(catalog, user);
     access.is_superuser |= !catalog.checks_permissions;
     return access;
-}
-
-/// The keyspace of a resource as LIST PERMISSIONS prints it. Empty if it is not within one.
-std::string keyspace_of_resource(std::string_view resource) {
-    for (const std::string_view prefix :
-         {"<keyspace ", "<all tables in ", "<all functions in ", "<table ", "<function "}) {
-        if (resource.starts_with(prefix))
-            return std::string(resource.substr(prefix.size(), resource.find_first_of(".>") - prefix.size()));
-    }
-    return {};
 }
 
 std::string enable_checks(routing::Side side, const RoleCatalog& catalog) {
@@ -213,6 +204,49 @@ std::vector<NewRight> new_rights(const RoleCatalog& current, const RoleCatalog& 
             {"", "",
              fmt::format("the {} checks no permissions, and not every user who would gain some is known ({})",
                          routing::to_string(change.next), enable_checks(change.next, next))});
+    }
+    return found;
+}
+
+std::string password_remedy(const RoleCatalog& current, const RoleCatalog& next, routing::Side next_primary,
+                            const std::string& user) {
+    std::string remedy = "give it one password on both clusters, and log in with that through the proxy";
+    // A copy of the default superuser's hash could spread the factory password.
+    if (user == kDefaultSuperuser || next.is_scylla || !current.hash_of(user).starts_with("$2a$")) return remedy;
+    return fmt::format("{}, or if that role is yours, run `{}`", remedy, adopt_command(next_primary, user));
+}
+
+std::vector<NewRight> new_passwords(const RoleCatalog& current, const RoleCatalog& next, const PrimaryChange& change,
+                                    const std::function<bool(const std::string&)>& has_same_password) {
+    std::vector<NewRight> found;
+    if (!current.checks_passwords || !next.checks_passwords || change.tables.empty()) return found;
+    const auto there = routing::to_string(change.next);
+    for (const auto& [side, catalog] : {std::pair(change.next, &next), {routing::other(change.next), &current}}) {
+        if (catalog->is_complete || change.accepted.contains("")) continue;
+        found.push_back({"", "",
+                         fmt::format("the {} may accept other passwords, because Penumbra's user cannot read the roles "
+                                     "of the {} (`penumbra check` prints the grants for `roles diff`)",
+                                     there, routing::to_string(side))});
+    }
+    if (!next.is_complete || !current.is_complete) return found;
+    for (const auto& [user, role] : next.roles) {
+        // new_rights() names a login that the current primary lacks. The proxy refuses that of Penumbra's own user.
+        if (!role.can_login || role.hash.empty() || !current.can_log_in(user) || user == change.own_user) continue;
+        if (change.accepted.contains(user) || std::ranges::contains(change.names | std::views::values, user)) continue;
+        if (change.names.contains(user)) {
+            // Our user has another name there, so this role is somebody else's.
+            std::vector<NewRight> rights;
+            UserComparison(current, next, change, "", user).add_new_rights(rights);
+            if (rights.empty()) continue;
+            found.push_back({user, "",
+                             fmt::format("on the {}, {} is not the user of login-map, and can use these tables (revoke "
+                                         "its access to them)",
+                                         there, user)});
+        } else if (!has_same_password(user)) {
+            found.push_back({user, "",
+                             fmt::format("{} may have another password on the {} ({})", user, there,
+                                         password_remedy(current, next, change.next, user))});
+        }
     }
     return found;
 }

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <map>
 #include <set>
 #include <string>
@@ -34,6 +35,14 @@ struct PrimaryChange {
 
 /// A catalog that is not complete decides only for the users that it has.
 std::vector<NewRight> new_rights(const RoleCatalog& current, const RoleCatalog& next, const PrimaryChange& change);
+
+/// The users that both clusters have, and whose password on the next primary is not known to be the current one's.
+std::vector<NewRight> new_passwords(const RoleCatalog& current, const RoleCatalog& next, const PrimaryChange& change,
+                                    const std::function<bool(const std::string&)>& has_same_password);
+
+/// How an operator makes a user's passwords equal, and lets Penumbra know.
+std::string password_remedy(const RoleCatalog& current, const RoleCatalog& next, routing::Side next_primary,
+                            const std::string& user);
 
 /// What the current primary checks and the next one does not, with the remedy. Empty if there is nothing.
 std::string weaker_checks(const RoleCatalog& current, const RoleCatalog& next, routing::Side next_primary);

@@ -12,6 +12,7 @@
 #include "cluster/topology.h"
 #include "cql/protocol/error_message.h"
 #include "cql/types/type.h"
+#include "runtime/shard.h"
 
 namespace penumbra::control {
 
@@ -181,6 +182,7 @@ Task<Status> add_restrictions(cluster::Session* session, RoleCatalog* catalog, D
 
 Task<Result<RoleCatalog>> read_access(cluster::Session* session, std::string own_user, Deadline by) {
     auto catalog = empty_catalog(*session);
+    catalog.read_at = Shard::here().now();
     const auto schema = session->schema();
     if (!schema) co_return fail(Errc::unavailable, "its schema is not known yet");
     AWAIT_VALUE(const auto own, cluster::read_own_rights(session, own_user, by));

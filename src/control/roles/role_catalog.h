@@ -10,6 +10,9 @@
 
 namespace penumbra::control {
 
+/// The superuser of a new cluster. Its password is the same word.
+inline constexpr const char* kDefaultSuperuser = "cassandra";
+
 struct RoleDefinition {
     bool can_login = false;
     bool is_superuser = false;
@@ -31,7 +34,10 @@ struct RoleCatalog {
     std::vector<std::string> skipped = {};  ///< what the cluster has for its roles and no copy carries
     bool checks_passwords = true;
     bool is_complete = true;  ///< false if it has only the roles of some users
+    SteadyTime read_at = {};  ///< when read_access() began
 
+    /// Empty if the role has no password, or if that is not known.
+    std::string hash_of(const std::string& role) const { return roles.contains(role) ? roles.at(role).hash : ""; }
     bool can_log_in(const std::string& user) const { return roles.contains(user) && roles.at(user).can_login; }
 };
 

@@ -1,8 +1,12 @@
 #include "control/roles/role_copy.h"
 
+#include <algorithm>
+#include <ranges>
+
 #include <fmt/format.h>
 
 #include "cluster/cluster.h"
+#include "control/model/listing.h"
 #include "cql/names/renamed_text.h"
 #include "cql/protocol/error_message.h"
 
@@ -31,7 +35,21 @@ Task<Status> run_role_step(cluster::Session* session, const RoleStep* step) {
     co_return fail(std::move(error));
 }
 
+std::string namesake_problem(const std::vector<std::string>& roles) {
+    return fmt::format(
+        "the target has roles with the names of ours, and nothing shows that they are ours: {}. If such a role is "
+        "somebody else's, create another one there and name it in login-map. If it is yours, run `{}`, which also "
+        "copies its password",
+        first_names(roles, 10), adopt_command(routing::Side::target, roles.size() == 1 ? roles.front() : "ROLE"));
+}
+
 }  // namespace
+
+void RoleCopy::claim(const std::string& role) const {
+    auto record = known_.ledger->of(role);
+    record.is_own = true;
+    known_.ledger->note(role, std::move(record));
+}
 
 Task<Result<RoleCatalog>> RoleCopy::read(routing::Side side) const {
     auto& cluster = *clusters_[static_cast<std::size_t>(side)];
@@ -39,6 +57,42 @@ Task<Result<RoleCatalog>> RoleCopy::read(routing::Side side) const {
     auto catalog = co_await read_roles(session.get(), cluster.options().pool.credentials.username);
     if (!catalog) co_return fail(catalog.error().in(fmt::format("the roles of the {}", routing::to_string(side))));
     co_return catalog;
+}
+
+Task<Result<RolePlan>> RoleCopy::prepare(const Request* request) const {
+    using routing::Side;
+    AWAIT_VALUE(const auto source, read(Side::source));
+    AWAIT_VALUE(const auto target, read(Side::target));
+    AWAIT_OK(known_.ledger->load());
+    AWAIT_OK(known_.refresh());
+    for (const auto& pattern : request->adopted.patterns) {
+        const auto matches = [one = cluster::AcceptedUsers{{pattern}}](const auto& role) {
+            return one.contains(role.first);
+        };
+        if (std::ranges::none_of(source.roles, matches) && std::ranges::none_of(target.roles, matches))
+            co_return fail(Errc::invalid_argument, fmt::format("no cluster has a role {} to adopt", pattern));
+    }
+    const auto side = static_cast<std::size_t>(request->to);
+    const RolePlanOptions options{.own_user = clusters_[side]->options().pool.credentials.username,
+                                  .names = names_[side],
+                                  .overwrites_passwords = request->overwrites_passwords,
+                                  .side = request->to,
+                                  .schema = clusters_[side]->schema(),
+                                  .ours = known_.own_part(source, target, request->adopted),
+                                  .records = &known_.ledger->all(),
+                                  .adopted = request->adopted,
+                                  .is_primary = request->is_primary,
+                                  .keeps_dropped = request->keeps_dropped};
+    auto plan = request->to == Side::target ? plan_roles(source, target, options) : plan_roles(target, source, options);
+    // An adoption counts also if another role stops the copy.
+    for (const auto& role : target.roles | std::views::keys) {
+        if (!request->dry_run && request->adopted.contains(role)) claim(role);
+    }
+    co_await known_.ledger->save();
+    if (plan.namesakes.empty()) co_return plan;
+    if (!request->is_diff) co_return fail(Errc::conflict, "no role is copied: " + namesake_problem(plan.namesakes));
+    plan.manual.insert(plan.manual.begin(), namesake_problem(plan.namesakes));
+    co_return plan;
 }
 
 Task<Result<RoleReport>> RoleCopy::run(Request request) const {
@@ -57,12 +111,9 @@ Task<Result<RoleReport>> RoleCopy::run(Request request) const {
                         routing::to_string(request.to), routing::to_string(routing::other(request.to))));
     }
     if (!report.notes.empty()) co_return report;
-    AWAIT_VALUE(const auto from, read(routing::other(request.to)));
-    AWAIT_VALUE(const auto to, read(request.to));
+    AWAIT_VALUE(auto plan, prepare(&request));
 
     const auto side = static_cast<std::size_t>(request.to);
-    auto plan = plan_roles(
-        from, to, {clusters_[side]->options().pool.credentials.username, names_[side], request.overwrites_passwords});
     const auto session = clusters_[side]->session();
     // An operator may paste the report's statements, so they get the destination's keyspace names.
     const auto* map = clusters_[side]->options().pool.keyspace_map.get();
@@ -70,12 +121,23 @@ Task<Result<RoleReport>> RoleCopy::run(Request request) const {
         if (step.shown.starts_with("GRANT ")) step.shown = cql::for_operator(step.shown, map);
         Status done = ok();
         if (!request.dry_run) done = co_await run_role_step(session.get(), &step);
-        if (!done && done.error().code != Errc::server) co_return fail(done.error().in(step.shown));
+        // A statement without a response may have been applied.
+        const bool is_refused = !done && done.error().code == Errc::server;
+        if (!request.dry_run && !is_refused && !step.creates.empty()) claim(step.creates);
+        if (!done && !is_refused) {
+            co_await known_.ledger->save();
+            co_return fail(done.error().in(step.shown));
+        }
         report.steps.push_back({step.shown, done ? std::string() : done.error().what});
     }
     for (auto& line : plan.manual) {
         if (const auto at = line.find("REVOKE "); at != std::string::npos)
             line = line.substr(0, at) + cql::for_operator(line.substr(at), map);
+    }
+    if (!request.dry_run && !plan.steps.empty()) {
+        co_await known_.ledger->save();
+        if (const auto read_back = co_await known_.refresh(); !read_back)
+            plan.notes.push_back("the result was not read back: " + read_back.error().what);
     }
     report.manual = std::move(plan.manual);
     report.notes = std::move(plan.notes);

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <array>
+#include <functional>
 #include <map>
 #include <string>
 #include <vector>
@@ -35,11 +36,23 @@ class RoleCopy {
         bool overwrites_passwords = false;
         /// The operator has named no side, and `to` has taken everything over. Nothing is copied.
         bool needs_side = false;
+        cluster::AcceptedUsers adopted = {};  ///< these three: see RolePlanOptions
+        bool is_primary = false;
+        bool keeps_dropped = false;
+        /// The report names a foreign role that is in the way. Otherwise that is Errc::conflict, also in a dry run.
+        bool is_diff = false;
+    };
+    /// What the gate users_ready knows.
+    struct Knowledge {
+        RoleLedger* ledger;
+        std::function<Task<Status>()> refresh;  ///< reads both clusters, tries the known passwords and updates `ledger`
+        std::function<OwnPart(const RoleCatalog& source, const RoleCatalog& target, const cluster::AcceptedUsers&)>
+            own_part;
     };
 
     /// Both by Side. `names`: what the login map calls users on that cluster.
-    RoleCopy(std::array<cluster::Cluster*, 2> clusters, std::array<Names, 2> names)
-        : clusters_(clusters), names_(std::move(names)) {}
+    RoleCopy(std::array<cluster::Cluster*, 2> clusters, std::array<Names, 2> names, Knowledge known)
+        : clusters_(clusters), names_(std::move(names)), known_(std::move(known)) {}
 
     void set_names(std::array<Names, 2> names) { names_ = std::move(names); }
 
@@ -48,9 +61,12 @@ class RoleCopy {
 
   private:
     Task<Result<RoleCatalog>> read(routing::Side side) const;
+    Task<Result<RolePlan>> prepare(const Request* request) const;
+    void claim(const std::string& role) const;
 
     std::array<cluster::Cluster*, 2> clusters_;
     std::array<Names, 2> names_;
+    const Knowledge known_;
 };
 
 }  // namespace penumbra::control

@@ -30,6 +30,7 @@ inline constexpr std::string_view kRolloutNotes = "notes/rollout:", kCleanupNote
 /// Outside kRoutingRanges, so that followers do not read them.
 inline constexpr std::string_view kUsageNoteRows = "notes/application_usage:";
 inline constexpr std::string_view kTakeoversNote = "notes/assessments";
+inline constexpr std::string_view kRoleNotes = "notes/application_role:";
 
 struct KeyRange {
     std::string_view from, to;

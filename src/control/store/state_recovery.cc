@@ -124,6 +124,7 @@ Result<RoutingState> recover(Backend& backend, std::string_view verb, const Rows
     }
     // The gates judge the users and statements that were seen. Without them they would open.
     for (const auto* rows : {&stored, &history}) wanted.merge(rows_with_prefix(*rows, kUsageNoteRows));
+    for (const auto* rows : {&stored, &history}) wanted.merge(rows_with_prefix(*rows, kRoleNotes));
     set_note(wanted, kTakeoversNote, closed_assessments(history, state));
     AuditEntry entry;
     entry.id = ++state.last_audit_id;

@@ -282,6 +282,15 @@ Status StateStore::set_usage_notes(const std::map<std::string, std::string>& not
     return state_->commit(note_batch(kUsageNoteRows, notes), RowStore::Write::in_steps);
 }
 
+Result<std::map<std::string, std::string>> StateStore::role_notes() {
+    TRY(const auto rows, state_->rows.backend().scan(kRoleNotes));
+    return notes_below(rows, kRoleNotes);
+}
+
+Status StateStore::set_role_notes(const std::map<std::string, std::string>& notes) {
+    return state_->commit(note_batch(kRoleNotes, notes), RowStore::Write::in_steps);
+}
+
 Result<std::string> StateStore::takeovers() {
     TRY(const auto rows, state_->rows.backend().scan(kTakeoversNote));
     return read_note(rows, kTakeoversNote);

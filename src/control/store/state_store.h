@@ -112,6 +112,9 @@ class StateStore {
     /// The texts of a UsageKeeper, by name. An empty text removes one. A failed write may leave some stored.
     Result<std::map<std::string, std::string>> usage_notes();
     Status set_usage_notes(const std::map<std::string, std::string>& notes);
+    /// The same for the RoleLedger.
+    Result<std::map<std::string, std::string>> role_notes();
+    Status set_role_notes(const std::map<std::string, std::string>& notes);
     /// The text of the Takeovers.
     Result<std::string> takeovers();
     Status set_takeovers(std::string_view text);

@@ -143,7 +143,8 @@ Task<bool> ClientConnection::admit_login(Ptr self, std::int16_t stream, cluster:
         self->reply_error(stream, cql::ErrorCode::overloaded, by_address.error().what);
         co_return false;
     }
-    if (const auto& why = by_address.value(); !why.empty()) {
+    const auto why = by_address.value().empty() ? own_user_refusal(shard, login) : by_address.value();
+    if (!why.empty()) {
         self->state_ = State::authenticating;
         self->reply_error(stream, cql::ErrorCode::bad_credentials, why);
         co_return false;

@@ -1,5 +1,7 @@
 #include "proxy/client/login_checks.h"
 
+#include <algorithm>
+
 #include <fmt/format.h>
 
 #include "proxy/client/cidr_rules.h"
@@ -48,6 +50,29 @@ Task<Result<std::string>> address_refusal(ShardServices* shard, routing::Side si
             routing::to_string(checked), role->user);
     }
     co_return std::string();
+}
+
+std::string own_user_refusal(ShardServices& shard, const cluster::LoginPtr& login) {
+    const auto authority = routing::primary_of(shard.router()->default_phase());
+    const auto checker = shard.default_primary();
+    const auto& context = shard.context();
+    if (checker == authority || shard.router()->is_retired(authority) || !context.cluster(authority).authenticator() ||
+        !context.cluster(checker).authenticator())
+        return {};
+    const auto& own = shard.pool(checker).service_login();
+    const auto& usual = shard.pool(authority).service_login();
+    if (!own || login->user != own->user || (usual && usual->tokens == login->tokens)) return {};
+    if (shard.login_policy().login_on(checker, login) != login || context.restricted_roles->is_accepted(login->user))
+        return {};
+    const auto was_admitted = [&](const UsageRecord::Login& one) {
+        const auto& earlier = one.logins[static_cast<std::size_t>(authority)];
+        return earlier && earlier->tokens == login->tokens;
+    };
+    if (std::ranges::any_of(context.usage->logins(), was_admitted)) return {};
+    return fmt::format(
+        "{} is Penumbra's own user on the {} cluster, and the {} cluster has not accepted this password. Connect to "
+        "the {} directly, or add the user to the setting accept-new-rights",
+        login->user, routing::to_string(checker), routing::to_string(authority), routing::to_string(checker));
 }
 
 Nanos login_patience(const cluster::Cluster& cluster) {

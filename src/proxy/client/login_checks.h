@@ -25,6 +25,10 @@ std::string stand_in_refusal(const ShardServices& shard, const ClientIdentity& c
 /// that is up has never delivered its rules.
 Task<Result<std::string>> address_refusal(ShardServices* shard, routing::Side side, cluster::LoginPtr login);
 
+/// Why a cluster that stands in must not admit a client as Penumbra's own user: no copy changes that role's password,
+/// so it may be one that the primary of `phase` refuses. Empty if the login may proceed.
+std::string own_user_refusal(ShardServices& shard, const cluster::LoginPtr& login);
+
 /// How long a healthy cluster takes at most to open a connection.
 Nanos login_patience(const cluster::Cluster& cluster);
 

@@ -3,7 +3,9 @@
 #include <algorithm>
 #include <array>
 #include <optional>
+#include <tuple>
 #include <utility>
+#include <vector>
 
 #include <fmt/format.h>
 
@@ -30,12 +32,17 @@ struct Unmirrored {
     bool is_pending = false;
     std::uint64_t id = 0;                       ///< of a pending change
     std::optional<Deadline> attempt_ends = {};  ///< if the statement was sent
+    bool is_withheld = false;                   ///< by RoleWatch, and `why` has the way out
 };
+
+std::string qualified_text(const std::string& text, const std::string& keyspace) {
+    return keyspace.empty() ? text : cql::qualify(cql::parse(text), keyspace);
+}
 
 /// The statement for the other cluster. Empty if it only sets what the login map fixes there.
 Result<std::string> mirrored_text(const std::string& text, const std::string& keyspace, const LoginPolicy& logins,
                                   routing::Side other) {
-    auto qualified = keyspace.empty() ? text : cql::qualify(cql::parse(text), keyspace);
+    auto qualified = qualified_text(text, keyspace);
     const auto statement = RoleStatement::parse(qualified);
     const auto& names = logins.names[static_cast<std::size_t>(other)];
     const auto mapped = names.find(statement.role);
@@ -109,6 +116,40 @@ Task<bool> await_role_change(ShardServices* shard, routing::Side to, std::uint64
     });
 }
 
+/// Runs what RoleWatch admits for the statement on the second cluster, up to the first failure.
+Task<schema::RoleOutcome> run_on_second(ShardServices* shard, ClientPtr client, routing::Side side, std::string text) {
+    using Kind = schema::RoleOutcome::Kind;
+    const auto texts = co_await schema::admit_role_change(shard->context().roles, side, text);
+    if (!texts) {
+        const auto kind = texts.error().code == Errc::conflict ? Kind::foreign : Kind::not_taken;
+        co_return schema::RoleOutcome{kind, texts.error().what};
+    }
+    const auto statement = RoleStatement::parse(text);
+    const std::string no_keyspace;
+    schema::RoleOutcome outcome;
+    for (const auto& one : texts.value()) {
+        const auto by = Deadline::in(Shard::here().clock(), shard->options().request_timeout);
+        auto frame = cluster::text_request(client->version(), one);
+        const auto reply = co_await ask_primary(client, side, no_keyspace, std::move(frame), by);
+        outcome = schema::RoleOutcome::of(statement, reply);
+        if (outcome.kind != Kind::applied) break;
+    }
+    co_return outcome;
+}
+
+/// Each cluster salts a password anew, so the hashes alone would not show later that it is the same.
+Task<void> note_role_change(ShardServices* shard, std::string text) {
+    if (!shard->context().roles.note) co_return;
+    const auto statement = RoleStatement::parse(text);
+    schema::AppliedRoleChange applied{std::move(text)};
+    for (const auto side : routing::kSides) {
+        if (statement.password.empty()) break;
+        auto hash = co_await read_hash_on(shard, side, statement.role);
+        applied.hashes[static_cast<std::size_t>(side)] = std::move(hash);
+    }
+    co_await shard->context().roles.note(std::move(applied));
+}
+
 /// The statement runs as the client there too, because each cluster decides about its own roles.
 Task<std::optional<Unmirrored>> mirror_role_change(ShardServices* shard, ClientPtr client, routing::Side other,
                                                    std::string text, std::string sender_hash) {
@@ -130,14 +171,15 @@ Task<std::optional<Unmirrored>> mirror_role_change(ShardServices* shard, ClientP
         outcome.why = "earlier changes are still pending";
     } else if (cluster.is_connected()) {
         by = Deadline::in(Shard::here().clock(), shard->options().request_timeout);
-        const std::string no_keyspace;
-        auto frame = cluster::text_request(client->version(), text);
-        const auto reply = co_await ask_primary(client, other, no_keyspace, std::move(frame), *by);
-        outcome = schema::RoleOutcome::of(statement, reply);
+        outcome = co_await run_on_second(shard, client, other, text);
     }
     const bool exists = outcome.kind == Kind::exists;
-    if (outcome.kind == Kind::applied || (exists && statement.verb == RoleVerb::grant)) co_return std::nullopt;
+    if (outcome.kind == Kind::applied || (exists && statement.verb == RoleVerb::grant)) {
+        co_await note_role_change(shard, std::move(text));
+        co_return std::nullopt;
+    }
     Unmirrored failure{outcome.why, false, exists, outcome.kind == Kind::not_taken, 0, by};
+    failure.is_withheld = outcome.kind == Kind::foreign;
     if (failure.is_pending) {
         schema::OwedSchemaChange change;
         change.to = other;
@@ -180,10 +222,12 @@ void respond_unmirrored(const ShardServices& shard, ClientConnection& client, st
                                     fmt::format("the {} cluster applied this change, and it is pending for the {}: {}",
                                                 first, routing::to_string(other), failure.why));
     }
-    const auto message = fmt::format("the {} cluster applied this change, but the {} cluster may not have: {}. {}",
-                                     first, routing::to_string(other), failure.why,
-                                     failure.has_role ? "Run ALTER ROLE with the same options on that cluster"
-                                                      : "Run the statement on that cluster too");
+    const auto message =
+        failure.is_withheld ? fmt::format("only the {} cluster applied this change: {}", first, failure.why)
+                            : fmt::format("the {} cluster applied this change, but the {} cluster may not have: {}. {}",
+                                          first, routing::to_string(other), failure.why,
+                                          failure.has_role ? "Run ALTER ROLE with the same options on that cluster"
+                                                           : "Run the statement on that cluster too");
     if (!failure.is_harmless && matters_to_tenants(*shard.router(), other, statement))
         return client.reply_error(stream, cql::ErrorCode::invalid, message);
     respond_with_warning(client, stream, message);
@@ -213,6 +257,24 @@ Task<FirstOutcome> run_on_first(ShardServices* shard, ClientPtr client, routing:
         if (cluster::is_result(again)) reply = std::move(again);
     }
     co_return FirstOutcome{std::move(reply), is_applied};
+}
+
+/// The statements for the first cluster. The target's roles are the applications' own if they never used the source's.
+Task<Result<std::vector<std::string>>> admit_on_first(ShardServices* shard, routing::Side side, std::string text,
+                                                      std::string keyspace) {
+    using routing::Side;
+    const auto& context = shard->context();
+    const std::vector<std::string> unchanged(1, text);
+    if (routing::primary_of(shard->router()->default_phase()) == Side::target ||
+        !context.cluster(Side::source).authenticator() || !context.cluster(Side::target).authenticator())
+        co_return unchanged;
+    if (side == Side::target)
+        co_return co_await schema::admit_role_change(context.roles, side, qualified_text(text, keyspace));
+    // The present password may be the only sign that the target's role is ours, and RoleWatch stores what it sees.
+    // Its verdict counts only after the source has accepted the statement.
+    if (RoleStatement::parse(text).ends_logins() && !shard->router()->is_retired(Side::target))
+        std::ignore = co_await schema::admit_role_change(context.roles, Side::target, text);
+    co_return unchanged;
 }
 
 }  // namespace
@@ -253,8 +315,19 @@ Task<void> change_role(ShardServices* shard, ClientPtr client, std::int16_t stre
     std::string sender_hash;  // The statement may replace it.
     if (statement.sets_password && statement.role == client->identity().user())
         sender_hash = co_await read_hash_on(shard, primary, statement.role);
-    auto frame = cluster::text_request(client->version(), text, traced);
-    const auto first = co_await run_on_first(shard, client, primary, keyspace, std::move(frame), &statement);
+    const auto texts = co_await admit_on_first(shard, primary, text, keyspace);
+    if (!texts) {
+        const bool is_refused = texts.error().code == Errc::conflict;
+        client->reply_error(stream, is_refused ? cql::ErrorCode::unauthorized : cql::ErrorCode::overloaded,
+                            "the statement was not executed: " + texts.error().what);
+        co_return;
+    }
+    FirstOutcome first{Bytes(), true};
+    for (const auto& one : texts.value()) {
+        if (!first.is_applied) break;
+        auto frame = cluster::text_request(client->version(), one, traced);
+        first = co_await run_on_first(shard, client, primary, keyspace, std::move(frame), &statement);
+    }
     auto* verifiers = shard->context().login_verifiers;
     // After a timeout the sender may lack the permission, so LoginWatch decides.
     if (verifiers && statement.ends_logins() && first.is_applied) {

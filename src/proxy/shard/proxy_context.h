@@ -86,6 +86,7 @@ struct ProxyContext {
     /// Closes and opens tables by the pending schema changes. Any shard; empty if nothing follows them.
     std::function<Task<void>()> on_pending_schema = {};
     schema::RemovalCheck check_removal = {};  ///< any shard; may be empty
+    schema::RoleWatch roles = {};
     /// Succeeds once the other proxies have closed these tables, too. Any shard; empty where there is no fleet.
     std::function<Task<Status>()> await_closures = {};
     /// AbandonedWrites::await_all() on the other proxies. Any shard; empty where there is no fleet.
@@ -115,7 +116,8 @@ struct ProxyContext {
                 .request_timeout = options.request_timeout,
                 .schema_timeout = options.schema_timeout,
                 .on_pending_schema = on_pending_schema,
-                .check_removal = check_removal};
+                .check_removal = check_removal,
+                .roles = roles};
     }
 };
 

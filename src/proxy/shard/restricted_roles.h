@@ -43,6 +43,10 @@ class RestrictedRoles {
         const std::lock_guard lock(mutex_);
         accepted_ = std::move(users);
     }
+    bool is_accepted(const std::string& user) const {
+        const std::lock_guard lock(mutex_);
+        return accepted_.contains(user);
+    }
     /// `role` is the name of `user` on that cluster. Rules that are not known refuse every role.
     bool refuses(routing::Side side, const std::string& role, const std::string& user) const {
         const std::lock_guard lock(mutex_);

@@ -314,7 +314,7 @@ TEST(PendingRoles, AGrantThatTheSecondClusterHasAlreadyIsNoError) {
         scenario.world().site(Side::target).execute("GRANT app TO reader");
         send_as(scenario, kAdmin, {"GRANT app TO reader"});
         scenario.world().site(Side::target).execute("CREATE ROLE billing");
-        EXPECT_THAT(outcome_for(scenario.world(), kAdmin, "CREATE ROLE billing"), HasSubstr("Run ALTER ROLE"));
+        EXPECT_THAT(outcome_for(scenario.world(), kAdmin, "CREATE ROLE billing"), HasSubstr("--adopt billing"));
     });
 }
 

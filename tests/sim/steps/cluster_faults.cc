@@ -171,6 +171,7 @@ void rebuild(World& world, Dice& dice, Side side) {
     // The clusters may have refused some of these, such as the REVOKE of a role that was never granted.
     for (const auto& statement : world.role_statements[static_cast<std::size_t>(side)])
         world.site(side).try_execute(statement);
+    for (const auto& [user, login] : world.application.logins) world.share_hash(login);
     world.give_up(side);
     world.older_files = {};
     world.rebuilt.insert(side);

@@ -26,7 +26,7 @@ class Habits {
     void lock_out(const std::string& user) { locked_out_.insert(user); }
     /// The user's rights have changed on one cluster alone.
     void change_on_one_side(const std::string& user) { one_sided_.insert(user); }
-    /// Runs `roles copy`. It may undo a one-sided REVOKE on an authority, which then accepts the request again.
+    /// Runs `roles copy`. It may undo a one-sided REVOKE of a grant that Penumbra has not seen on both clusters.
     void copy_roles(World& world, const std::function<void()>& command);
     /// Asks the authorities which of the user's requests they accept, and then judges Penumbra.
     void learn(World& world, const std::string& user);

@@ -189,7 +189,10 @@ void alter_one_side(World& world, Dice& dice) {
         if (world.history.violation()) return;
         if (promised.copy.empty()) drafts.run_on(other(side), change.statements);
         if (promised.copy == "schema") run_predicted(world, dice, {"schema", "copy"});
-        if (promised.copy == "roles") world.command({"roles", "copy", "--to", std::string(to_string(other(primary)))});
+        // A role that only the target has may be somebody else's.
+        if (promised.copy == "roles" && primary == Side::target)
+            world.command({"roles", "copy", "--to", "source", "--adopt", drafts.name});
+        if (promised.copy == "roles" && primary == Side::source) world.command({"roles", "copy", "--to", "target"});
         drafts.expect(Notice::none, Notice::none, "advice_ends_nowhere", "the remedy for " + event);
     });
 }

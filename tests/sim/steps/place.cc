@@ -1,9 +1,12 @@
 #include "sim/steps/place.h"
 
+#include <algorithm>
 #include <thread>
 #include <vector>
 
 #include <fmt/format.h>
+
+#include "schema/role_statement.h"
 
 namespace penumbra::sim::rounds {
 
@@ -21,6 +24,13 @@ Place run_directly(World& world, Place place, const std::string& statement) {
             world.history.note(fmt::format("    the {} refuses: {}", to_string(side), *refusal));
         else
             accepted.push_back(side);
+    }
+    if (const auto role = schema::RoleStatement::parse(statement); !role.password.empty()) {
+        const auto accepts = [&](auto side) {
+            return world.site(side).cluster().accepts_login(role.role, role.password);
+        };
+        if (place == Place::both || std::ranges::all_of(routing::kSides, accepts))
+            world.share_hash({role.role, role.password});
     }
     return accepted.size() == 1 ? place_of(accepted.front()) : place;
 }

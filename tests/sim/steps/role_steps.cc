@@ -14,8 +14,19 @@ namespace {
 
 using routing::Side;
 
+bool is_shared(World& world) {
+    const auto is_foreign = [&source = world.site(Side::source).cluster().catalog()](const auto& keyspace) {
+        return !is_system_keyspace(keyspace.first) && !source.keyspace(keyspace.first);
+    };
+    return world.features.has(Feature::renamed_keyspaces) ||
+           std::ranges::any_of(world.site(Side::target).cluster().catalog().keyspaces, is_foreign);
+}
+
 Place change_roles(World& world, Place place, const std::string& statement) {
     for (auto& statements : world.role_statements) statements.push_back(statement);
+    // The proxy keeps these from a target that others use.
+    const bool is_wide = statement.contains("SUPERUSER") || statement.starts_with("GRANT app");
+    if (place == Place::proxy && is_wide && is_shared(world)) place = Place::both;
     const auto began = elapsed();
     const auto reached = administer(world, place, statement);
     // An automatic failover may have happened during a long wait. Otherwise the user's request must follow at once.

@@ -162,7 +162,23 @@ void World::create_users() {
                            "GRANT SELECT ON ALL KEYSPACES TO " + kReader};
     for (const auto& statement : statements) source_.execute(statement);
     if (!features.has(Feature::open_target)) target_.execute(statements.front());
+    // No copy makes a superuser on a target that others use.
+    if (features.has(Feature::renamed_keyspaces) && !features.has(Feature::open_target)) {
+        target_.execute(creation(kAdmin, true));
+        share_hash(application.logins.at(kAdmin));
+    }
     role_statements.fill(statements);
+}
+
+void World::share_hash(const Login& login) {
+    const auto accepts = [&](Site& site) { return site.cluster().accepts_login(login.user, login.password); };
+    if (features.has(Feature::open_target) || accepts(source_) != accepts(target_)) return;
+    const auto row =
+        source_.cluster().read("SELECT salted_hash FROM system_auth.roles WHERE role = '" + login.user + "'");
+    if (!row || row.value().rows.empty()) return;
+    const auto hash = row.value().print();  // ('…')
+    target_.try_execute(
+        fmt::format("ALTER ROLE {} WITH HASHED PASSWORD = {}", login.user, hash.substr(1, hash.size() - 2)));
 }
 
 void World::create_side_tables() {

@@ -159,6 +159,10 @@ class World {
     int client_restarts = 0;                    ///< how often the operator has restarted the busy clients
     Decoy first_decoy;
 
+    /// Gives the user the source's hash on the target, unless only one cluster accepts this password. Two salts would
+    /// close users_ready until the user logs in.
+    void share_hash(const Login& login);
+
   private:
     void create_users();
     void create_side_tables();

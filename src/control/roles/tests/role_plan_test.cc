@@ -84,6 +84,44 @@ TEST_F(RolePlans, AMappedUserGetsItsGrantsUnderTheOtherName) {
     EXPECT_THAT(shown(), ElementsAre("GRANT readers TO scribe"));
 }
 
+TEST_F(RolePlans, AGroupIsOursOnlyIfAllItsMembersAre) {
+    to = from;
+    const auto namesakes = [this] {
+        options.ours = {};
+        options.ours.add_roles(from, to, "mover", [](const std::string&) { return false; });
+        return plan().namesakes;
+    };
+    EXPECT_THAT(namesakes(), IsEmpty());
+    to.roles["clerk"].member_of = {"readers"};
+    EXPECT_THAT(namesakes(), ElementsAre("readers"));
+    to.roles["App"].hash = "$2a$10$other";
+    EXPECT_THAT(namesakes(), ElementsAre("App", "readers"));
+}
+
+TEST_F(RolePlans, ASharedTargetGetsNoGrantBeyondOurKeyspaces) {
+    options.ours.shared_by = "the keyspace payroll of somebody else";
+    options.ours.keyspaces = {"shop"};
+    from.roles.erase("App");
+    from.roles["readers"].is_superuser = true;
+    from.roles["readers"].grants = {{"SELECT", "<all keyspaces>"},
+                                    {"EXECUTE", "<all functions>"},
+                                    {"ALTER", "<all roles>"},
+                                    {"SELECT", "<all mbeans>"},
+                                    {"MODIFY", "<table system_auth.roles>"}};
+    EXPECT_THAT(shown(), ElementsAre("CREATE ROLE readers WITH LOGIN = false AND SUPERUSER = false",
+                                     "GRANT EXECUTE ON ALL FUNCTIONS IN KEYSPACE shop TO readers",
+                                     "GRANT SELECT ON KEYSPACE shop TO readers"));
+}
+
+TEST(RoleResources, AreReadFromCql) {
+    for (const auto* resource : {"<all keyspaces>", "<all roles>", "<all functions>", "<keyspace Shop>", "<role a b>",
+                                 "<all tables in shop>", "<all functions in shop>", "<table shop.Orders>"})
+        EXPECT_EQ(parse_resource(resource_cql(resource)), resource);
+    EXPECT_EQ(parse_resource("Shop . orders"), "<table shop.orders>");
+    EXPECT_EQ(parse_resource("FUNCTION shop.tax(int)"), "<function shop.tax>");
+    EXPECT_EQ(parse_resource("ALL MBEANS"), "");
+}
+
 TEST(RoleResources, BecomeCql) {
     EXPECT_EQ(resource_cql("<all functions in Shop>"), "ALL FUNCTIONS IN KEYSPACE \"Shop\"");
     EXPECT_EQ(resource_cql("<function shop.f(int, map<text, int>)>"), "FUNCTION shop.f(int, map<text, int>)");
