@@ -358,6 +358,23 @@ Task<Unit> Server::note_role_change(schema::AppliedRoleChange applied) {
     co_return Unit{};
 }
 
+Task<Result<std::vector<std::string>>> Server::check_target_changes(schema::TargetChanges changes) {
+    auto* own = workflow();
+    if (!own || !own->is_running()) co_return fail(Errc::shutting_down, "this proxy does not run the workflow");
+    co_return co_await own->coordinator().check_target_changes(std::move(changes));
+}
+
+Task<Unit> Server::note_created_on_target(schema::TargetChanges changes, cql::SchemaPtr before) {
+    if (auto* own = workflow(); own && own->is_running())
+        co_await own->coordinator().note_created_on_target(std::move(changes), std::move(before));
+    co_return Unit{};
+}
+
+Task<void> Server::tell_created_on_target(schema::TargetChanges changes, cql::SchemaPtr before) {
+    auto noting = run_on<Unit>(control_, [this, changes, before] { return note_created_on_target(changes, before); });
+    co_await std::move(noting);
+}
+
 Task<void> Server::on_pending_schema() {
     co_await run_on<Unit>(control_, [this] { return close_tables_without_ddl(); });
 }
@@ -437,6 +454,11 @@ Task<Status> Server::start_workers() {
     context_->roles.note = [this](const schema::AppliedRoleChange& applied) {
         return run_on<Unit>(control_, [this, applied] { return note_role_change(applied); });
     };
+    context_->target_guard.objections = [this](const schema::TargetChanges& changes) {
+        return run_on<Result<std::vector<std::string>>>(control_,
+                                                        [this, changes] { return check_target_changes(changes); });
+    };
+    context_->target_guard.note_created = std::bind_front(&Server::tell_created_on_target, this);
     context_->journal = journal_.get();
     context_->recent_writes = evidence_.recent_writes;
     context_->range_orders = range_orders_.get();

@@ -100,6 +100,10 @@ class Server {
     Task<Result<std::string>> check_removal(schema::SchemaObject subject);
     Task<Result<std::vector<std::string>>> admit_role_change(std::string text);
     Task<Unit> note_role_change(schema::AppliedRoleChange applied);
+    /// These three serve the schema::TargetGuard.
+    Task<Result<std::vector<std::string>>> check_target_changes(schema::TargetChanges changes);
+    Task<Unit> note_created_on_target(schema::TargetChanges changes, cql::SchemaPtr before);
+    Task<void> tell_created_on_target(schema::TargetChanges changes, cql::SchemaPtr before);
     void reload_login_map();
     Task<Unit> close_tables_without_ddl();
     Status load_certificates();

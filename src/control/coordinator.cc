@@ -38,6 +38,7 @@ Task<Status> Coordinator::start() {
     AWAIT_OK(closer_.load());
     closer_.see_pending_changes();
     tables_.observe(surroundings_.schemas());
+    ownership_.observe();
     co_await restore_check_.poll();
     co_await routes_.publish();
     for (const auto& [id, migration] : book_.all()) state_watch_.see_losses(migration);
@@ -257,6 +258,22 @@ Task<Result<std::string>> Coordinator::check_removal_of_rows(TableName subject) 
     co_return co_await removes_others_rows(&surroundings_, &book_, &options_, std::move(subject));
 }
 
+Task<Result<std::vector<std::string>>> Coordinator::check_target_changes(schema::TargetChanges changes) {
+    const auto hold = queue_.gate.try_hold();
+    if (!hold) co_return stopping();
+    const auto before = book_.service.target_objects;
+    auto found = co_await ownership_.objections(std::move(changes));
+    if (book_.service.target_objects != before) co_await flush();
+    co_return found;
+}
+
+Task<void> Coordinator::note_created_on_target(schema::TargetChanges changes, cql::SchemaPtr before) {
+    const auto hold = queue_.gate.try_hold();
+    if (!hold) co_return;
+    ownership_.note_created(changes, before);
+    if (!book_.is_service_stored()) co_await flush();
+}
+
 std::vector<Migration> Coordinator::list() const {
     std::vector<Migration> all;
     for (const auto& [id, migration] : book_.all()) all.push_back(migration);
@@ -280,6 +297,7 @@ Task<void> Coordinator::on_schema() {
     if (!hold) co_return;
     restore_check_.see_schema();
     tables_.observe(surroundings_.schemas());
+    ownership_.observe();
     co_await contests_.poll();
     co_await routes_.publish();
 }

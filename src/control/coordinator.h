@@ -13,6 +13,7 @@
 #include "control/checks/readiness_watch.h"
 #include "control/checks/restore_check.h"
 #include "control/checks/source_check.h"
+#include "control/checks/target_ownership.h"
 #include "control/cluster_lifecycle.h"
 #include "control/commands/cleanup_command.h"
 #include "control/commands/phase_changer.h"
@@ -144,6 +145,10 @@ class Coordinator {
     Task<void> on_pending_schema();
     /// See removes_others_rows().
     Task<Result<std::string>> check_removal_of_rows(TableName subject);
+    /// See TargetOwnership.
+    Task<Result<std::vector<std::string>>> check_target_changes(schema::TargetChanges changes);
+    Task<void> note_created_on_target(schema::TargetChanges changes, cql::SchemaPtr before);
+    TargetOwnership& ownership() { return ownership_; }
     /// For replayers; any thread.
     std::optional<sync::ReplayScope> replay_scope(routing::ScopeId scope) const { return replay_scopes_.find(scope); }
     std::map<routing::ScopeId, sync::ReplayScope> replay_scopes() const { return replay_scopes_.all(); }
@@ -195,6 +200,7 @@ class Coordinator {
     Book book_;
     TableWatch tables_{book_, options_.tenant_column, *surroundings_.pending_ddl};
     ContestCheck contests_{surroundings_, tables_};
+    TargetOwnership ownership_{options_, surroundings_, book_};
     Jobs jobs_;
     ReplayScopes replay_scopes_;
     EndedRows ended_rows_;

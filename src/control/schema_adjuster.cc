@@ -8,6 +8,7 @@
 #include <fmt/ranges.h>
 
 #include "cluster/session.h"
+#include "control/checks/others_rows.h"
 #include "control/tenants/key_pager.h"
 #include "cql/types/elements.h"
 
@@ -104,7 +105,9 @@ cql::SchemaPtr SchemaAdjuster::whole_schema(Side side) const {
 
 std::vector<std::string> SchemaAdjuster::conflicts(const Migration& migration, Move move) const {
     const auto use = intended_use(migration.scope, migration.sync, move);
-    return plan(&migration.scope, &use).conflicts;
+    auto known = facts(&use);
+    known.shared.clear();  // prepare() looks again
+    return plan_adjustments(known, recorded_, &migration.scope).conflicts;
 }
 
 AdjustmentFacts SchemaAdjuster::facts(const ScopeUse* intent) const {
@@ -142,6 +145,8 @@ AdjustmentPlan SchemaAdjuster::plan(const routing::Scope* only, const ScopeUse* 
 
 Task<Result<bool>> SchemaAdjuster::adjust(const routing::Scope* only, const ScopeUse* intent) {
     const auto turn = co_await turns_.take(SIZE_MAX);
+    // The other people may have left since.
+    if (intent != nullptr) settings_.shared.clear();
     auto planned = plan(only, intent);
     std::vector<Side> sides;
     for (const auto side : routing::kSides) {
@@ -152,7 +157,10 @@ Task<Result<bool>> SchemaAdjuster::adjust(const routing::Scope* only, const Scop
         const auto by = Deadline::in(Shard::here().clock(), kSchemaPatience);
         AWAIT_OK(surroundings_.cluster(side).see_schema(by));
     }
-    if (!sides.empty()) planned = plan(only, intent);
+    if (!sides.empty()) {
+        AWAIT_OK(find_shared_tables(plan(only, intent).steps, intent));
+        planned = plan(only, intent);
+    }
     if (!planned.conflicts.empty()) co_return fail(Errc::conflict, planned.conflicts.front());
 
     // One table that refuses does not hold up the others.
@@ -168,6 +176,22 @@ Task<Result<bool>> SchemaAdjuster::adjust(const routing::Scope* only, const Scop
     }
     CO_TRY(std::move(all));
     co_return !planned.steps.empty();
+}
+
+Task<Status> SchemaAdjuster::find_shared_tables(std::vector<AdjustmentStep> steps, const ScopeUse* intent) {
+    const auto schema = surroundings_.target.schema();
+    // A migration of whole tables has passed that gate, or the operator has forced it.
+    if (!schema || (intent != nullptr && intent->scope->all_tenants())) co_return ok();
+    std::set<const cql::Table*> seen;
+    for (const auto& step : steps) {
+        const auto& part = step.adjustment;
+        const auto* table = schema->table(part.keyspace, part.table);
+        if (!step.suspends || part.side != Side::target || table == nullptr || !seen.insert(table).second) continue;
+        AWAIT_VALUE(const bool is_shared,
+                    has_other_tenants(surroundings_.sessions, &book_, settings_.tenant_column, table));
+        if (is_shared) settings_.shared.emplace(part.keyspace, part.table);
+    }
+    co_return ok();
 }
 
 /// Each table takes seconds. This needs no turn, because it stores no record and a repeat is harmless.

@@ -64,6 +64,8 @@ class SchemaAdjuster {
     /// Leaves out the steps for a cluster that is down.
     AdjustmentPlan plan(const routing::Scope* only, const ScopeUse* intent) const;
     Task<Result<bool>> adjust(const routing::Scope* only, const ScopeUse* intent);
+    /// Looks for other people's tenants in the tables of the target that the steps would suspend a part of.
+    Task<Status> find_shared_tables(std::vector<AdjustmentStep> steps, const ScopeUse* intent);
     Task<Status> carry_out(AdjustmentStep step, const ScopeUse* intent);
     Task<Status> create_paxos_tables(const routing::Scope* only, const ScopeUse* intent, const StopSignal* stop);
     Task<Status> create_paxos_table(routing::Side side, const cql::Table* table);

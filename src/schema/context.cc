@@ -20,4 +20,19 @@ Task<Result<std::string>> removal_refusal(RemovalCheck check, const cql::Stateme
     co_return co_await check(subject_of(*statement, keyspace, nullptr));
 }
 
+Task<Result<std::string>> objection_to(TargetGuard guard, std::string text, std::string keyspace) {
+    if (!guard.objections) co_return std::string();
+    const TargetChanges change{{std::move(text)}, std::move(keyspace)};
+    AWAIT_VALUE(auto found, guard.objections(change));
+    co_return std::move(found.front());
+}
+
+Task<void> note_if_created(TargetGuard guard, const cql::Statement* statement, std::string keyspace,
+                           cql::SchemaPtr before) {
+    if (!guard.note_created || !statement->schema || statement->schema->verb != cql::SchemaStatement::Verb::create)
+        co_return;
+    const TargetChanges change{{std::string(statement->text)}, std::move(keyspace)};
+    co_await guard.note_created(change, std::move(before));
+}
+
 }  // namespace penumbra::schema

@@ -3,7 +3,9 @@
 #include <array>
 #include <functional>
 #include <memory>
+#include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "cluster/cluster.h"
@@ -34,6 +36,22 @@ struct RoleWatch {
     std::function<Task<Unit>(AppliedRoleChange)> note = {};
 };
 
+/// Statements for the target, with the source's names.
+struct TargetChanges {
+    std::vector<std::string> statements;
+    std::string keyspace = {};  ///< completes their names
+    /// The operator says that these tables of the target are the source's.
+    std::set<std::pair<std::string, std::string>> stated = {};
+};
+
+/// Keeps schema changes away from other people's objects on the target. Any shard. A default one allows everything.
+struct TargetGuard {
+    /// For each statement, why it must not run, or an empty text. An error means that this is not known.
+    std::function<Task<Result<std::vector<std::string>>>(TargetChanges)> objections = {};
+    /// Call it when the target's schema shows the statements. It also takes the schema from before them.
+    std::function<Task<void>(TargetChanges, cql::SchemaPtr)> note_created = {};
+};
+
 /// The dependencies of SchemaKeeper and SchemaCopy. The proxy shares them for the schema changes of clients.
 struct Context {
     std::array<cluster::Cluster*, 2> clusters{};  ///< by Side
@@ -48,6 +66,7 @@ struct Context {
     std::function<Task<void>()> on_pending_schema = {};
     RemovalCheck check_removal = {};  ///< may be empty
     RoleWatch roles = {};
+    TargetGuard target_guard = {};
 
     cluster::Cluster& cluster(routing::Side side) const { return *clusters[static_cast<std::size_t>(side)]; }
 };
@@ -60,5 +79,10 @@ Task<Result<std::vector<std::string>>> admit_role_change(RoleWatch watch, routin
 
 /// Asks `check` if the statement removes rows.
 Task<Result<std::string>> removal_refusal(RemovalCheck check, const cql::Statement* statement, std::string keyspace);
+
+/// These two ask the guard about one statement.
+Task<Result<std::string>> objection_to(TargetGuard guard, std::string text, std::string keyspace);
+Task<void> note_if_created(TargetGuard guard, const cql::Statement* statement, std::string keyspace,
+                           cql::SchemaPtr before);
 
 }  // namespace penumbra::schema

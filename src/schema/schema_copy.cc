@@ -178,6 +178,54 @@ cql::Schema twins_after_copy(const std::vector<const cql::Table*>& tables, const
     return twins;
 }
 
+/// Whether `there` becomes `wanted` when its user types get their last fields.
+bool lacks_only_fields(const cql::DataType& there, const cql::DataType& wanted) {
+    if (there.elements.empty()) return cql::same_type(there, wanted);
+    const auto count = there.elements.size();
+    if (there.kind != wanted.kind || there.name != wanted.name || there.dimension != wanted.dimension ||
+        count > wanted.elements.size() || (count < wanted.elements.size() && there.kind != cql::TypeKind::udt))
+        return false;
+    for (std::size_t at = 0; at < count; ++at) {
+        if (there.kind == cql::TypeKind::udt && there.field_names[at] != wanted.field_names[at]) return false;
+        if (!lacks_only_fields(*there.elements[at], *wanted.elements[at])) return false;
+    }
+    return true;
+}
+
+/// What `to` is once it has accepted all missing_statements().
+cql::Schema schema_after_copy(const cql::Schema& from, const cql::Schema& to) {
+    auto after = to;
+    for (const auto& [keyspace, replication] : from.keyspaces()) after.add_keyspace(keyspace, replication);
+    for (const auto& function : from.functions()) {
+        const auto is_same = [&function](const cql::Function& one) {
+            return one.keyspace == function.keyspace && one.signature == function.signature;
+        };
+        if (std::ranges::none_of(to.functions(), is_same)) after.add_function(function);
+    }
+    for (const auto* table : from.tables()) {
+        if (routing::belongs_to_server(from, *table)) continue;
+        const auto* there = to.table(table->keyspace, table->name);
+        auto twin = there ? *there : *table;
+        for (const auto& column : table->columns) {
+            const auto known = std::ranges::find(twin.columns, column.name, &cql::ColumnDef::name);
+            const bool is_key =
+                column.kind == cql::ColumnKind::partition_key || column.kind == cql::ColumnKind::clustering;
+            if (known == twin.columns.end()) {
+                if (!is_key && (!twin.is_view || twin.all_columns)) twin.columns.push_back(column);
+            } else if (known->type->frozen == column.type->frozen && lacks_only_fields(*known->type, *column.type)) {
+                known->type = column.type;
+            }
+        }
+        for (const auto& index : table->indexes) {
+            if (!cql::ddl::has_index_like(twin, index, from.is_scylla() && to.is_scylla()))
+                twin.indexes.push_back(index);
+        }
+        twin.default_ttl = table->default_ttl;
+        after.add_table(std::move(twin));
+    }
+    return after;
+}
+
 }  // namespace
 
 SchemaCopy::SchemaCopy(Context context, routing::Side primary, std::function<routing::RouterPtr()> router)
@@ -224,7 +272,7 @@ Task<Result<SchemaCopy::Difference>> SchemaCopy::diff() {
     co_return found;
 }
 
-Task<Result<SchemaCopy::Report>> SchemaCopy::copy(DryRun dry_run, TableNames taken) {
+Task<Result<SchemaCopy::Report>> SchemaCopy::copy(DryRun dry_run, TableNames taken, TableNames stated) {
     const auto turn_by = Deadline::in(Shard::here().clock(), context_.request_timeout);
     const auto turn = co_await context_.schema_turns->take(turn_by);
     if (!turn) co_return fail(Errc::overloaded, "a schema change by an application is in progress; try again");
@@ -244,20 +292,47 @@ Task<Result<SchemaCopy::Report>> SchemaCopy::copy(DryRun dry_run, TableNames tak
             if (std::ranges::any_of(functions, is_meant)) back.push_back(body.second);
         }
     }
+    auto& for_target = to_ == routing::Side::target ? statements : back;
+    AWAIT_VALUE(for_target, permitted(for_target, stated, &report));
     if (dry_run == DryRun::yes) {
         const auto tables = sync::tables_in_scope(*schemas.from, {}, {});
-        report.left = accepted_.problems(tables, twins_after_copy(tables, *schemas.to, dialect_of(*to_session_)));
+        // What goes back may end a difference too.
+        if (back.empty())
+            report.left = sync::check_schema(*schemas.from, schema_after_copy(*schemas.from, *schemas.to), {}, {});
+        std::ranges::move(accepted_.problems(tables, twins_after_copy(tables, *schemas.to, dialect_of(*to_session_))),
+                          std::back_inserter(report.left));
         report.not_carried = not_carried(schemas);
         co_await plan_all(to_, std::move(statements), schemas.from, &report);
         co_await plan_all(from_, std::move(back), schemas.to, &report);
         co_return report;
     }
+    const TargetChanges sent{for_target};
+    const auto before = session(routing::Side::target).schema();
     co_await make_all(to_, std::move(statements), schemas.from, &report);
     co_await make_all(from_, std::move(back), schemas.to, &report);
-    AWAIT_VALUE(const auto now, look());
+    const auto after = co_await look();
+    if (context_.target_guard.note_created && !sent.statements.empty())
+        co_await context_.target_guard.note_created(sent, before);
+    CO_TRY(const auto now, after);
     report.left = problems(now);
     report.not_carried = not_carried(now);
     co_return report;
+}
+
+Task<Result<std::vector<std::string>>> SchemaCopy::permitted(std::vector<std::string> statements, TableNames stated,
+                                                             Report* report) {
+    if (!context_.target_guard.objections || statements.empty()) co_return statements;
+    const TargetChanges changes{std::move(statements), {}, std::move(stated)};
+    AWAIT_VALUE(const auto objections, context_.target_guard.objections(changes));
+    std::vector<std::string> kept;
+    for (std::size_t at = 0; at < objections.size(); ++at) {
+        if (objections[at].empty()) {
+            kept.push_back(changes.statements[at]);
+        } else {
+            add_step(routing::Side::target, withheld(changes.statements[at], objections[at]), *report);
+        }
+    }
+    co_return kept;
 }
 
 std::vector<std::string> SchemaCopy::statements_back(const Schemas& schemas, const TableNames& taken) const {

@@ -55,7 +55,8 @@ class SchemaCopy {
     using TableNames = std::set<std::pair<std::string, std::string>>;
     /// In turn with applications' schema changes. A step that is refused does not keep the others from being made.
     /// The primary also gets the `taken` tables, which the router of a dry run still leaves out.
-    Task<Result<Report>> copy(DryRun dry_run, TableNames taken = {});
+    /// The target gets no statement that Context::target_guard objects to. See TargetChanges for `stated`.
+    Task<Result<Report>> copy(DryRun dry_run, TableNames taken = {}, TableNames stated = {});
 
   private:
     struct Schemas {
@@ -66,6 +67,9 @@ class SchemaCopy {
     std::vector<std::string> not_carried(const Schemas& schemas) const;
     /// The statements for the tables, indexes and views that only `to_` has, and whose shadow is `from_`.
     std::vector<std::string> statements_back(const Schemas& schemas, const TableNames& taken) const;
+    /// Returns the statements that the target may get, and adds a refused step for each of the others.
+    Task<Result<std::vector<std::string>>> permitted(std::vector<std::string> statements, TableNames stated,
+                                                     Report* report);
     /// Adds the steps that make_all() would take.
     Task<void> plan_all(routing::Side side, std::vector<std::string> statements, cql::SchemaPtr tables, Report* report);
     /// Sends all statements to one node, which therefore knows what each depends on. They describe `tables`.

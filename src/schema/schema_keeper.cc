@@ -368,6 +368,9 @@ Task<MadeThere> SchemaKeeper::make_unless_shared(const OwedSchemaChange* change,
     const cql::OwnedStatement statement(text);
     Result<std::string> why = std::string();
     if (to == Side::target) why = co_await removal_refusal(context_.check_removal, &*statement, keyspace);
+    if (to == Side::target && why && why.value().empty())
+        why = co_await objection_to(context_.target_guard, text, keyspace);
+    const auto before = schema(to);
     MadeThere made;
     if (why && why.value().empty()) {
         auto created = co_await create_as_client(change, text);
@@ -381,7 +384,12 @@ Task<MadeThere> SchemaKeeper::make_unless_shared(const OwedSchemaChange* change,
         // The next pending change depends on this one: a CREATE is not sent while the schema shows the dropped table.
         // So do writes: a node that lacks the change would apply the former default TTL.
         if (made.is_made()) co_await await_agreement(&session(to), context_.cluster(to).topology());
-        if (made.is_made() && !made.was_there) co_await grant_to_creator(change);
+        if (!made.is_made() || made.was_there) co_return made;
+        if (to == Side::target && statement->schema && statement->schema->verb == cql::SchemaStatement::Verb::create) {
+            co_await see_schemas();
+            co_await note_if_created(context_.target_guard, &*statement, keyspace, before);
+        }
+        co_await grant_to_creator(change);
         co_return made;
     }
     made.not_taken = !why;

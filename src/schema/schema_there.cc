@@ -92,6 +92,14 @@ SchemaChangeRecord record_of(std::string statement, const cql::ddl::Translation&
     return record;
 }
 
+SchemaChangeRecord withheld(std::string statement, std::string why) {
+    SchemaChangeRecord record;
+    record.statement = std::move(statement);
+    record.outcome = Outcome::refused;
+    record.error = std::move(why);
+    return record;
+}
+
 Task<Result<bool>> enforces_tablets(cluster::Session* session, Deadline by) {
     if (!dialect_of(*session).has(cql::feature::kTablets)) co_return false;
     const std::string select = "SELECT value FROM system.config WHERE name = 'tablets_mode_for_new_keyspaces'";

@@ -36,6 +36,8 @@ cql::ddl::Translation translate_for(const cluster::Session& there, cql::ddl::Opt
                                     std::string keyspace);
 /// The record of a statement that has not been sent yet, with the outcome that it has if the cluster takes it.
 SchemaChangeRecord record_of(std::string statement, const cql::ddl::Translation& translation);
+/// The record of a statement that is kept from other people's objects.
+SchemaChangeRecord withheld(std::string statement, std::string why);
 cql::ddl::Dialect dialect_of(const cluster::Session& session);
 
 /// Makes the change on the session's cluster, in its words (cql::ddl). `keyspace`: what completes its names, empty if

@@ -177,10 +177,14 @@ def test_what_the_target_lacks_is_seen_and_made(penumbra, both, target, connect,
         process.cli("schema", "diff")
     for told in ("no index on mail", "default_time_to_live", "no column home", "visits is missing"):
         assert told in different.value.out
-    assert "CREATE INDEX" in process.cli("schema", "copy", "--dry-run")
-    assert "created" in process.cli("schema", "copy")
+    # The table differs and Penumbra did not create it, so it may be somebody else's.
+    with pytest.raises(CommandFailed) as refused:
+        process.cli("schema", "copy", "--dry-run")
+    assert f"schema copy --table {keyspace}.users" in refused.value.out
+    assert "CREATE INDEX" in process.cli("schema", "copy", "--table", f"{keyspace}.users", "--dry-run")
+    assert "created" in process.cli("schema", "copy", "--table", f"{keyspace}.users")
     copies = process.http("GET", "/v1/audit?command=schema+copy")[1]["audit"]
-    assert [one["outcome"] for one in copies] == ["done"], "a dry run changes nothing"
+    assert [one["outcome"] for one in copies] == ["done", "done"], "the statement and the copy, but no dry run"
     process.cli("schema", "diff")
     process.cli("switch", "m", "--to", "shadow_async")
     assert connect(target).execute(f"SELECT id FROM {keyspace}.users WHERE mail = 'a@x'").one() is None

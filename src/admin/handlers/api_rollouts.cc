@@ -184,6 +184,16 @@ Task<Result<http::Response>> Api::show_rollout(Call call) const {
 Task<Result<http::Response>> Api::create_rollout(Call call) {
     CO_TRY(auto asked, parse_rollout(call));
     const bool dry_run = asked.dry_run;
+    if (asked.spec.is_preloaded && !dry_run) {
+        // The operator says that the target's rows came from the source.
+        std::vector<control::Migration> migrations;
+        for (const auto& name : asked.migrations) {
+            CO_TRY(auto migration, coordinator_.find(name));
+            migrations.push_back(std::move(migration));
+        }
+        auto& ownership = coordinator_.ownership();
+        AWAIT_OK(ownership.claim(ownership.alike_tables_of(migrations)));
+    }
     AWAIT_VALUE(const auto created, options_.rollouts->create(std::move(asked)));
     auto out = with_plan(*created.rollout);
     out["joined"] = created.is_joined;

@@ -1,10 +1,13 @@
 // /v1/schema: what became of schema changes, how the clusters' schemas differ, and what one lacks.
+#include <algorithm>
+
 #include <boost/json.hpp>
 #include <fmt/format.h>
 
 #include "admin/documents/json.h"
 #include "admin/handlers/api.h"
 #include "control/checks/cluster_advice.h"
+#include "control/checks/others_rows.h"
 #include "control/model/ownership.h"
 #include "cql/names/renamed_text.h"
 
@@ -45,6 +48,64 @@ control::AuditEntry audit_of(const Result<schema::SchemaCopy::Report>& copied, c
     return entry;
 }
 
+/// What `penumbra run --prepare` is about to start.
+struct PlannedRun {
+    std::vector<std::string> migrations;
+    std::vector<std::string> new_tenants;  ///< each gets a migration
+    bool has_new_rest = false;
+    bool is_preloaded = false;
+};
+
+Result<PlannedRun> parse_planned_run(Body& body) {
+    PlannedRun run;
+    TRY(run.migrations, body.texts("migrations"));
+    TRY(run.new_tenants, body.texts("new_tenants"));
+    TRY(run.has_new_rest, body.boolean("new_rest"));
+    TRY(run.is_preloaded, body.boolean("preloaded"));
+    return run;
+}
+
+/// A migration that does not exist yet is a draft without a name.
+Task<Result<std::vector<control::Migration>>> migrations_of(control::Coordinator* coordinator, PlannedRun run) {
+    std::vector<control::Migration> migrations;
+    for (const auto& name : run.migrations) {
+        CO_TRY(auto migration, coordinator->find(name));
+        migrations.push_back(std::move(migration));
+    }
+    std::vector<routing::Scope> scopes;
+    if (run.has_new_rest) scopes.emplace_back().is_rest = true;
+    // Only such a doubt keeps a new migration of tenants from the target's rows.
+    if (!coordinator->book().service.unconfirmed.empty()) {
+        for (const auto& tenant : run.new_tenants) scopes.emplace_back().tenants = {tenant};
+    }
+    for (const auto& scope : scopes) {
+        const control::NewMigration order{"draft-of-run-prepare", scope};
+        AWAIT_VALUE(auto draft, coordinator->draft(order));
+        draft.migration.name.clear();
+        migrations.push_back(std::move(draft.migration));
+    }
+    co_return migrations;
+}
+
+/// Why the rows that the target has already would keep these migrations from starting.
+Task<std::vector<std::string>> obstacles_to_start(control::Coordinator* coordinator,
+                                                  std::vector<control::Migration> migrations,
+                                                  std::set<control::TableName> stated) {
+    std::vector<std::string> found;
+    for (const auto& migration : migrations) {
+        auto why = co_await control::takes_others_rows(&coordinator->surroundings(), &coordinator->book(),
+                                                       coordinator->options().tenant_column, migration, stated);
+        if (!why.empty()) found.push_back(std::move(why));
+        const auto confirmed = control::check_confirmed(migration);
+        if (confirmed) continue;
+        why = migration.name.empty() ? "the target has rows that may have moved there before, or that are somebody "
+                                       "else's. `penumbra check` names their keyspaces and the way out"
+                                     : confirmed.error().what;
+        if (!std::ranges::contains(found, why)) found.push_back(std::move(why));
+    }
+    co_return found;
+}
+
 }  // namespace
 
 Task<Result<http::Response>> Api::schema_changes(Call) const {
@@ -78,10 +139,20 @@ Task<Result<http::Response>> Api::schema_copy(Call call) {
     CO_TRY(auto body, Body::parse(call.body));
     CO_TRY(const bool dry_run, body.boolean("dry_run"));
     CO_TRY(const auto tables, body.texts("tables"));
+    CO_TRY(const auto run, parse_planned_run(body));
     CO_TRY(body.finish());
+    AWAIT_VALUE(const auto migrations, migrations_of(&coordinator_, run));
+    auto& ownership = coordinator_.ownership();
+    CO_TRY(auto stated, ownership.tables_matching(tables));
+    if (run.is_preloaded) stated.merge(ownership.alike_tables_of(migrations));
+    std::vector<std::string> obstacles;
+    if (dry_run) obstacles = co_await obstacles_to_start(&coordinator_, migrations, stated);
     AWAIT_VALUE(const auto taken, coordinator_.take_tables(tables, dry_run, call.by));
+    if (!dry_run) {
+        AWAIT_OK(ownership.claim(stated));
+    }
     using DryRun = schema::SchemaCopy::DryRun;
-    auto copied = co_await options_.schema_copy->copy(dry_run ? DryRun::yes : DryRun::no, taken);
+    auto copied = co_await options_.schema_copy->copy(dry_run ? DryRun::yes : DryRun::no, taken, stated);
     if (!dry_run) {
         if (!copied && !taken.empty())
             copied = fail(copied.error().in("the tables are served now, but run `penumbra schema copy` later"));
@@ -90,7 +161,8 @@ Task<Result<http::Response>> Api::schema_copy(Call call) {
         // The schema has changed all the same, and the answer says how.
         if (!noted) log_.error("cannot write the schema copy to the audit log", {kv("error", noted.error())});
     }
-    CO_TRY(const auto report, std::move(copied));
+    CO_TRY(auto report, std::move(copied));
+    report.left.insert(report.left.end(), obstacles.begin(), obstacles.end());
     json::array steps;
     const auto map = coordinator_.surroundings().target.status().keyspace_map;
     for (const auto& step : report.steps) steps.push_back(as_object(step, map.get()));

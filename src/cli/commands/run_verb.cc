@@ -1,8 +1,10 @@
 #include <algorithm>
+#include <array>
 #include <map>
 #include <ostream>
 #include <set>
 #include <span>
+#include <sstream>
 #include <thread>
 
 #include <fmt/format.h>
@@ -65,7 +67,7 @@ class RolloutRun {
 
     Exit go() {
         if (const auto end = command_.prepare ? prepare() : std::nullopt) return *end;
-        if (const auto end = is_single() ? choose_one() : choose_many()) return *end;
+        if (const auto end = choose_all()) return *end;
         if (names_.empty() && new_names_.empty()) return show_plan();
         if (const auto end = set_purposes()) return *end;
         auto request = rollout_request(command_, names_);
@@ -145,23 +147,53 @@ class RolloutRun {
                                        problem);
     }
 
-    /// Grants require their tables, so the schema goes first.
+    std::optional<Exit> choose_all() { return is_single() ? choose_one() : choose_many(); }
+    bool creates_nothing() const { return command_.dry_run || is_trial_; }
+
+    /// Runs `schema copy` or `roles copy`. `run` tells the first one what is about to start.
+    Exit run_part(Verb verb, bool dry_run, const json::object& run, std::ostream& out) {
+        Command part;
+        part.verb = verb;
+        part.dry_run = dry_run;
+        part.is_brief = !command_.verbose;
+        part.admin_from = command_.admin_from;
+        Session own(std::move(part), self_.client().address(), self_.around(), out, self_.err());
+        return verb == Verb::schema_copy ? copy_schema_with(own, run) : run_roles(own);
+    }
+
+    /// Looks at everything before it changes anything.
     std::optional<Exit> prepare() {
-        for (const auto verb : {Verb::schema_copy, Verb::roles_copy}) {
-            Command part;
-            part.verb = verb;
-            part.dry_run = command_.dry_run;
-            part.is_brief = !command_.verbose;
-            part.admin_from = command_.admin_from;
-            Session own(std::move(part), self_.client().address(), self_.around(),
-                        command_.format == Format::table ? self_.out() : self_.err(), self_.err());
-            const auto exit = verb == Verb::schema_copy ? run_schema_copy(own) : run_roles(own);
-            if (exit == Exit::done) continue;
-            self_.refuse(exit == Exit::unreachable ? "unavailable" : "conflict",
-                         fmt::format("`penumbra {} copy` did not finish, so no migration was started",
-                                     verb == Verb::schema_copy ? "schema" : "roles"),
-                         "Do what is left, then repeat the command. Without --prepare it skips this step.");
+        RolloutRun trial(self_);
+        trial.is_trial_ = true;
+        if (const auto end = trial.choose_all()) return *end;
+        const json::object run{{"migrations", json::value_from(trial.names_)},
+                               {"new_tenants", json::value_from(trial.new_tenants_)},
+                               {"new_rest", trial.new_names_.size() > trial.new_tenants_.size()},
+                               {"preloaded", command_.preloaded}};
+        // Grants require their tables, so the schema goes first.
+        constexpr std::array kParts{Verb::schema_copy, Verb::roles_copy};
+        auto& out = command_.format == Format::table ? self_.out() : self_.err();
+        std::ostringstream findings;
+        auto exit = Exit::done;
+        for (const auto verb : kParts) {
+            if (exit == Exit::unreachable) break;
+            if (const auto end = run_part(verb, true, run, findings); end != Exit::done) exit = end;
+        }
+        if (exit != Exit::done || command_.dry_run) out << findings.str();
+        const auto refuse = [&](const std::string& message) {
+            self_.refuse(exit == Exit::unreachable ? "unavailable" : "conflict", message,
+                         "Do what is left, then repeat the command. `penumbra schema copy` and `penumbra roles copy` "
+                         "do what they can of it. Without --prepare the command skips this step.");
             return exit;
+        };
+        if (exit != Exit::done)
+            return refuse("the target is not ready, so nothing was changed and no migration was started");
+        if (command_.dry_run) return std::nullopt;
+        for (const auto verb : kParts) {
+            exit = run_part(verb, false, run, out);
+            if (exit == Exit::done) continue;
+            return refuse(fmt::format("`penumbra {} copy` did not finish, so no migration was started",
+                                      verb == Verb::schema_copy ? "schema" : "roles"));
         }
         return std::nullopt;
     }
@@ -171,10 +203,11 @@ class RolloutRun {
         REPLY_OR_EXIT(const auto status, self_.ask({Method::get, "/v1/status"}));
         if (const auto* rest = find(status.document, "rest_migration"); rest && rest->is_string()) return std::nullopt;
         const std::string name = names_.empty() ? "everyone" : "others";
-        json::object body{{"name", name}, {"rest", true}, {"dry_run", command_.dry_run}};
+        json::object body{{"name", name}, {"rest", true}, {"dry_run", creates_nothing()}};
         if (!command_.purpose.empty()) body["purpose"] = command_.purpose;
         REPLY_OR_EXIT(const auto reply, self_.ask({Method::post, "/v1/migrations", std::move(body)}));
-        (command_.dry_run ? new_names_ : names_).push_back(name);
+        (creates_nothing() ? new_names_ : names_).push_back(name);
+        if (is_trial_) return std::nullopt;
         without_tenants_.insert(name);
         if (command_.purpose == "standby") standbys_[name] = "source_only";
         self_.tell(fmt::format("The migration {} {}, with {}\n", name,
@@ -236,20 +269,22 @@ class RolloutRun {
                                 "`penumbra migration list` shows all migrations; --create creates one for each "
                                 "tenant.");
         }
+        new_tenants_ = tenants;
         // The server checks every tenant before the first migration is created.
         for (const bool dry_run : {true, false}) {
             for (const auto& tenant : tenants) {
-                if (command_.dry_run && !dry_run) break;
+                if (creates_nothing() && !dry_run) break;
                 const auto name = migration_name_for(tenant);
                 json::object body{{"name", name}, {"tenants", json::array{tenant}}};
                 if (!command_.purpose.empty()) body["purpose"] = command_.purpose;
                 if (dry_run) body["dry_run"] = true;
                 REPLY_OR_EXIT(const auto reply, self_.ask({Method::post, "/v1/migrations", std::move(body)}));
                 if (command_.purpose == "standby") standbys_[name] = "source_only";
-                if (dry_run) self_.err() << render_unmatched(reply.document);
-                if (dry_run == command_.dry_run) (dry_run ? new_names_ : names_).push_back(name);
+                if (dry_run && !is_trial_) self_.err() << render_unmatched(reply.document);
+                if (dry_run == creates_nothing()) (dry_run ? new_names_ : names_).push_back(name);
             }
         }
+        if (is_trial_) return std::nullopt;
         self_.tell(fmt::format("{} {}\n", counted(tenants.size(), "migration"),
                                command_.dry_run ? "would be created" : "created"));
         return std::nullopt;
@@ -450,8 +485,10 @@ class RolloutRun {
 
     Session& self_;
     const Command& command_;
+    bool is_trial_ = false;                ///< it only chooses, for prepare()
     std::vector<std::string> names_;       ///< of existing migrations
     std::vector<std::string> new_names_;   ///< that --create has checked
+    std::vector<std::string> new_tenants_;  ///< that --create gives a migration
     std::vector<std::string> repurposed_;  ///< whose purpose differs from --purpose
     std::set<std::string> without_tenants_;
     std::map<std::string, std::string> standbys_;  ///< with their phases before the rollout

@@ -86,8 +86,12 @@ Exit run_check(Session& session) {
 }
 
 Exit run_schema_copy(Session& session) {
+    return copy_schema_with(session, {});
+}
+
+Exit copy_schema_with(Session& session, json::object body) {
     const auto& command = session.command();
-    json::object body{{"dry_run", command.dry_run}};
+    body["dry_run"] = command.dry_run;
     if (!command.tables.empty()) body["tables"] = json::value_from(command.tables);
     const auto render = [&](const json::value& it) {
         return render_schema_copy(it, command.is_brief ? Steps::refused : Steps::all);

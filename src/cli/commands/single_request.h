@@ -40,6 +40,8 @@ Handler orders_rejected(const char* done);
 
 Exit run_check(Session& session);
 Exit run_schema_copy(Session& session);
+/// The same with further members of the request.
+Exit copy_schema_with(Session& session, boost::json::object body);
 Exit run_create(Session& session);
 Exit run_edit(Session& session);
 /// `penumbra migration delete`.

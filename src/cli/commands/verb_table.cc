@@ -140,6 +140,7 @@ const VerbRow kVerbs[] = {
     {Verb::schema_copy, Topic::prepare, Takes::nothing, run_schema_copy, "schema copy", "",
      "Create missing keyspaces, tables and types on the target, translating CQL",
      "It drops nothing. An existing table only gets the columns, masks and default TTL that it lacks.\n"
+     "A table that Penumbra did not create, and that differs or has other rows, requires --table.\n"
      "If the setting `phase` makes the target primary, it copies to the source. Otherwise the source gets the\n"
      "tables, indexes, functions and columns that it lacks as a shadow.\n"
      "Exit status 1 when something was refused or is left to do by hand.\n\n"
@@ -147,7 +148,7 @@ const VerbRow kVerbs[] = {
      "  penumbra schema copy --dry-run\n"
      "  penumbra schema copy",
      {kShowStatements,
-      {"--table PATTERN", &Command::tables, "Also take these tables, created directly on the target; repeatable"}}},
+      {"--table PATTERN", &Command::tables, "These tables of the target are yours, and Penumbra takes them; repeatable"}}},
     {Verb::roles_diff, Topic::inspect, Takes::nothing, run_roles, "roles diff", "",
      "List the roles, memberships and grants that the other cluster lacks",
      "It also lists what a role may do only there. The gate users_ready compares the passwords.\n"
@@ -284,7 +285,7 @@ const VerbRow kVerbs[] = {
        OneOf{"shadow_async", "shadow_sync", "target_primary"}},
       {"--create", &Command::create,
        "Create a migration for each tenant that has none; with --all, one for all the rest"},
-      {"--prepare", &Command::prepare, "First run `schema copy` and `roles copy`"},
+      {"--prepare", &Command::prepare, "First check the target, then run `schema copy` and `roles copy`"},
       kPurpose,
       {"--preloaded", &Command::preloaded, "The target was loaded another way: verify and repair in place of the copy"},
       {"--allow-empty", &Command::allow_empty, "Succeed even if no tenant matches a row"},

@@ -4,6 +4,17 @@
 
 namespace penumbra::control {
 
+namespace {
+
+/// Indexes and views do not count, because the source gets them after the table.
+bool has_source_definition(const Schemas& schemas, const TableName& name) {
+    const auto* source = table_on(routing::Side::source, schemas, name);
+    const auto* target = table_on(routing::Side::target, schemas, name);
+    return source && target && source->columns == target->columns && source->default_ttl == target->default_ttl;
+}
+
+}  // namespace
+
 Task<bool> ContestCheck::poll() {
     constexpr Seconds kInterval{3};
     const auto contested = tables_.contested();
@@ -14,7 +25,9 @@ Task<bool> ContestCheck::poll() {
         const auto now = Shard::here().now();
         if (now < next_looks_[name] || !surroundings_.source.is_up() || !surroundings_.target.is_up()) continue;
         next_looks_[name] = now + kInterval;
-        const auto is_own = co_await has_only_source_rows(surroundings_.sessions, name);
+        Result<bool> is_own = false;
+        if (has_source_definition(surroundings_.schemas(), name))
+            is_own = co_await is_copy_of_source(surroundings_.sessions, name);
         if (!is_own) log_.warn("cannot tell whose a table is; retrying", {kv("error", is_own.error())});
         if (is_own && is_own.value()) {
             tables_.end_contest(name);

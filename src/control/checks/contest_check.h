@@ -5,8 +5,8 @@
 
 namespace penumbra::control {
 
-/// Decides about tables that the target had before the source. Such a table becomes Penumbra's once the target has no
-/// rows of its own in it. Lives on the control shard.
+/// Decides about tables that the target had before the source. Such a table becomes Penumbra's once it has the source's
+/// columns and default TTL, and no rows of its own. Lives on the control shard.
 class ContestCheck {
   public:
     ContestCheck(const Surroundings& surroundings, TableWatch& tables) : surroundings_(surroundings), tables_(tables) {}

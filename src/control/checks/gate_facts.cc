@@ -108,8 +108,9 @@ Task<Facts> GateFacts::gather(Migration migration, Move move) {
     if (auto why = proof_.tables.dispute_of(migration); !why.empty())
         facts.schema_differences.push_back(std::move(why));
 
-    if (move.begins_shadowing() && facts.both_answer()) {
-        auto why = co_await takes_others_rows(&surroundings_, &book_, options_.tenant_column, migration);
+    if (move.begins_shadowing() && facts.both_answer() && book_.find(migration.id)) {
+        const std::set<TableName> none;
+        auto why = co_await takes_others_rows(&surroundings_, &book_, options_.tenant_column, migration, none);
         if (!why.empty()) facts.schema_differences.push_back(std::move(why));
     }
 

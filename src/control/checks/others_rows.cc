@@ -6,9 +6,12 @@
 #include <span>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "base/inject.h"
 #include "control/checks/find_row.h"
+#include "control/model/listing.h"
+#include "control/model/target_objects.h"
 #include "control/tenants/key_listing.h"
 #include "control/tenants/key_pager.h"
 #include "cql/protocol/error_message.h"
@@ -29,6 +32,12 @@ constexpr std::size_t kTablesAtOnce = 16;
 
 Deadline probe_deadline() {
     return Deadline::in(Shard::here().clock(), Seconds(4));
+}
+
+std::vector<cql::TypeKind> key_types(const cql::Table& table) {
+    std::vector<cql::TypeKind> types;
+    for (const auto* column : table.partition_key()) types.push_back(column->type->kind);
+    return types;
 }
 
 Task<Result<bool>> has_any_partition(cluster::Session* session, TableName name, PartitionKeys keys) {
@@ -101,15 +110,6 @@ std::set<Bytes> own_tenants(const Book& book, const cql::DataType& type) {
     std::ranges::for_each(book.service.former_tenants, add);
     for (const auto& [id, migration] : book.all()) std::ranges::for_each(migration.scope.tenants, add);
     return tenants;
-}
-
-/// Whether any tenant may have come from the source or through the proxy.
-bool has_had_every_tenant(const Book& book, const cql::Table& table) {
-    const auto record = book.tables().find({table.keyspace, table.name});
-    return (record != book.tables().end() && record->second.had_every_tenant) ||
-           std::ranges::any_of(book.all(), [&table](const auto& one) {
-               return one.second.scope.all_tenants() && has_ever_begun(one.second) && one.second.scope.names(table);
-           });
 }
 
 /// A tenant in the target's table that the source lacks and that no migration names.
@@ -185,10 +185,7 @@ Task<Result<std::optional<OthersRows>>> find_others_rows(Sessions sessions, cons
 Task<Result<bool>> has_others_rows(Sessions sessions, const Book* book, routing::TenantColumns columns,
                                    const cql::Table* table) {
     const TableName name{table->keyspace, table->name};
-    if (columns.of(*table).is_in_partition_key()) {
-        AWAIT_VALUE(const auto tenant, other_tenant_in(sessions, book, columns, table));
-        co_return tenant.has_value();
-    }
+    if (columns.of(*table).is_in_partition_key()) co_return co_await has_other_tenants(sessions, book, columns, table);
     const auto is_ours = co_await has_only_source_rows(sessions, name);
     if (!is_ours && cql::has_code(is_ours.error(), cql::ErrorCode::unauthorized)) co_return false;
     CO_TRY(is_ours);
@@ -205,11 +202,6 @@ Task<Result<bool>> is_of_others(Sessions sessions, const Book* book, routing::Te
     // Tables have no records before the first migration.
     if (!source->table(name.first, name.second)) co_return record == book->tables().end();
     if (has_had_every_tenant(*book, *table) || by.passed(Shard::here().clock().now())) co_return false;
-    const auto key_types = [](const cql::Table& one) {
-        std::vector<cql::TypeKind> types;
-        for (const auto* column : one.partition_key()) types.push_back(column->type->kind);
-        return types;
-    };
     if (key_types(*table) != key_types(*source->table(name.first, name.second))) co_return true;
     co_return co_await has_others_rows(sessions, book, columns, table);
 }
@@ -242,7 +234,91 @@ Task<Result<std::optional<OthersRows>>> find_outside_migrations(const Surroundin
     co_return Answer();
 }
 
+/// The first partitions that the target has of this table.
+Task<Result<PartitionKeys>> sampled_keys(Sessions sessions, TableName name) {
+    constexpr std::int32_t kCompared = 16;
+    if (!sessions[1]) co_return PartitionKeys();
+    const KeyQuestion question{name.first, name.second, kCompared};
+    AWAIT_VALUE(auto listed, list_partition_keys(sessions[1], question, probe_deadline()));
+    co_return std::move(listed.keys);
+}
+
+Task<Result<bool>> has_all_partitions(cluster::Session* session, TableName name, PartitionKeys keys) {
+    std::vector<Task<Result<bool>>> lookups;
+    lookups.reserve(keys.size());
+    for (const auto& key : keys) lookups.push_back(has_any_partition(session, name, {key}));
+    const auto found = co_await when_all(std::move(lookups));
+    for (const auto& one : found) {
+        if (!one || !one.value()) co_return one;
+    }
+    co_return true;
+}
+
+/// Compares the columns that both clusters have.
+Task<Result<bool>> begins_with_same_row(Sessions sessions, TableName name, ListedKeys::Key key) {
+    const std::vector<cql::Cell> values(key.begin(), key.end());
+    std::vector<cql::Rows> firsts;
+    for (auto* session : sessions) {
+        const auto schema = session->schema();
+        const auto* table = schema ? schema->table(name.first, name.second) : nullptr;
+        if (!table) co_return false;
+        const auto text =
+            fmt::format("SELECT * FROM {} WHERE {} LIMIT 1", table->cql_name(), partition_key_condition(*table));
+        cluster::QueryOptions options;
+        options.by = probe_deadline();
+        AWAIT_VALUE(auto rows, session->execute(text, values, options));
+        if (rows.empty()) co_return false;
+        firsts.push_back(std::move(rows));
+    }
+    co_return std::ranges::all_of(firsts[0].columns(), [&firsts](const auto& column) {
+        const std::string_view named = column.name;
+        return !firsts[1].column(named) || firsts[0][0][named] == firsts[1][0][named];
+    });
+}
+
+Task<Result<bool>> has_sampled_rows(Sessions sessions, TableName name) {
+    AWAIT_VALUE(const auto keys, sampled_keys(sessions, name));
+    AWAIT_VALUE(const bool has_all, has_all_partitions(sessions[0], name, keys));
+    if (keys.empty() || !has_all) co_return has_all;
+    for (const auto& key : keys) {
+        AWAIT_VALUE(const bool is_same, begins_with_same_row(sessions, name, key));
+        if (is_same) co_return true;
+    }
+    co_return false;
+}
+
+/// The names of those tables of the target whose rows did not come from the source.
+Task<Result<std::vector<std::string>>> tables_from_elsewhere(Sessions sessions, std::vector<TableName> names) {
+    std::vector<std::string> found;
+    for (std::size_t begin = 0; begin < names.size(); begin += kTablesAtOnce) {
+        std::vector<Task<Result<bool>>> looks;
+        for (auto at = begin; at < std::min(names.size(), begin + kTablesAtOnce); ++at)
+            looks.push_back(has_sampled_rows(sessions, names[at]));
+        const auto answers = co_await when_all(std::move(looks));
+        for (std::size_t at = 0; at < answers.size(); ++at) {
+            CO_TRY(const bool is_copy, answers[at]);
+            if (!is_copy) found.push_back(names[begin + at].first + "." + names[begin + at].second);
+        }
+    }
+    co_return found;
+}
+
 }  // namespace
+
+bool has_had_every_tenant(const Book& book, const cql::Table& table) {
+    const auto record = book.tables().find({table.keyspace, table.name});
+    return (record != book.tables().end() && record->second.had_every_tenant) ||
+           std::ranges::any_of(book.all(), [&table](const auto& one) {
+               return one.second.scope.all_tenants() && has_ever_begun(one.second) && one.second.scope.names(table);
+           });
+}
+
+Task<Result<bool>> has_other_tenants(Sessions sessions, const Book* book, routing::TenantColumns columns,
+                                     const cql::Table* table) {
+    if (!sessions[1]) co_return false;
+    AWAIT_VALUE(const auto tenant, other_tenant_in(sessions, book, columns, table));
+    co_return tenant.has_value();
+}
 
 Task<Result<std::vector<const cql::Table*>>> others_tables(Sessions sessions, const Book* book,
                                                            routing::TenantColumns columns, cql::SchemaPtr target,
@@ -264,20 +340,43 @@ Task<Result<std::vector<const cql::Table*>>> others_tables(Sessions sessions, co
 }
 
 Task<std::string> takes_others_rows(const Surroundings* with, const Book* book, routing::TenantColumns columns,
-                                    Migration migration) {
-    if (!migration.scope.all_tenants() || has_ever_begun(migration) || !book->find(migration.id))
-        co_return std::string();
-    const std::function<bool(const cql::Table&)> is_moved = [&migration](const cql::Table& table) {
-        return migration.scope.names(table);
+                                    Migration migration, std::set<TableName> stated) {
+    constexpr std::size_t kNamedTables = 8;
+    const auto source = with->source.schema();
+    const auto target = with->target.schema();
+    if (!migration.scope.all_tenants() || has_ever_begun(migration) || !source || !target) co_return std::string();
+    // A table with another partition key closes the gate anyway, and its keys mean nothing to the source.
+    const std::function<bool(const cql::Table&)> is_moved = [&](const cql::Table& table) {
+        const auto* twin = source->table(table.keyspace, table.name);
+        return twin != nullptr && migration.scope.names(table) && key_types(table) == key_types(*twin);
     };
     const auto found = co_await find_others_rows(with->sessions, book, columns, is_moved);
     if (!found) co_return "the target cannot be checked for other people's tenants: " + found.error().what;
-    if (!found.value()) co_return std::string();
-    const auto& rows = *found.value();
-    co_return fmt::format(
-        "{} on the target has {} that the source lacks, and a migration of whole tables would delete such rows. Move "
-        "the table with migrations of named tenants, or leave it out with --exclude-table",
-        rows.table, rows.tenant ? fmt::format("a tenant ('{}')", *rows.tenant) : "rows");
+    std::vector<std::string> findings;
+    if (const auto& rows = found.value()) {
+        findings.push_back(fmt::format(
+            "{} on the target has {} that the source lacks, and a migration of whole tables would delete such rows. "
+            "Move the table with migrations of named tenants, or leave it out with --exclude-table",
+            rows->table, rows->tenant ? fmt::format("a tenant ('{}')", *rows->tenant) : "rows"));
+    }
+    std::vector<TableName> unclaimed;
+    for (const auto* table : target->tables()) {
+        TableName name(table->keyspace, table->name);
+        if (routing::is_application_table(*target, *table) && is_moved(*table) && !stated.contains(name) &&
+            !columns.of(*table).is_in_partition_key() && !has_had_every_tenant(*book, *table) &&
+            !is_own_object(book->service, object_key(*table)))
+            unclaimed.push_back(std::move(name));
+    }
+    const auto others = co_await tables_from_elsewhere(with->sessions, std::move(unclaimed));
+    if (!others) co_return "the target cannot be checked for other people's rows: " + others.error().what;
+    if (!others.value().empty()) {
+        findings.push_back(fmt::format(
+            "the target has rows in {} that did not come from this source, and a migration would delete them. If they "
+            "are somebody else's, give your keyspace another name there with --map-keyspace KEYSPACE=NEW_NAME, or use "
+            "--exclude-table. If you have loaded them, give `penumbra run` the flag --preloaded",
+            first_names(others.value(), kNamedTables)));
+    }
+    co_return fmt::to_string(fmt::join(findings, ". Also, "));
 }
 
 Task<Result<std::string>> removes_others_rows(const Surroundings* with, const Book* book,
@@ -299,18 +398,14 @@ Task<Result<std::string>> removes_others_rows(const Surroundings* with, const Bo
 }
 
 Task<Result<bool>> has_only_source_rows(Sessions sessions, TableName name) {
-    constexpr std::int32_t kCompared = 16;
-    if (!sessions[1]) co_return true;
-    const KeyQuestion question{name.first, name.second, kCompared};
-    AWAIT_VALUE(const auto listed, list_partition_keys(sessions[1], question, probe_deadline()));
-    std::vector<Task<Result<bool>>> lookups;
-    lookups.reserve(listed.keys.size());
-    for (const auto& key : listed.keys) lookups.push_back(has_any_partition(sessions[0], name, {key}));
-    const auto found = co_await when_all(std::move(lookups));
-    for (const auto& one : found) {
-        if (!one || !one.value()) co_return one;
-    }
-    co_return true;
+    AWAIT_VALUE(const auto keys, sampled_keys(sessions, name));
+    co_return co_await has_all_partitions(sessions[0], name, keys);
+}
+
+Task<Result<bool>> is_copy_of_source(Sessions sessions, TableName name) {
+    const auto is_copy = co_await has_sampled_rows(sessions, name);
+    if (!is_copy && cql::has_code(is_copy.error(), cql::ErrorCode::unauthorized)) co_return false;
+    co_return is_copy;
 }
 
 }  // namespace penumbra::control

@@ -294,7 +294,10 @@ Task<Result<std::set<TableName>>> ScopeService::take_tables(std::vector<std::str
     std::map<routing::ScopeId, sync::Extent> gains;
     for (const auto& text : patterns) {
         CO_TRY(const auto pattern, routing::TablePattern::parse(text));
-        bool has_match = false;
+        // TargetOwnership takes the tables that the source has.
+        bool has_match = std::ranges::any_of(user_tables({schemas[0], nullptr}), [&pattern](const TableName& name) {
+            return pattern.matches(name.first, name.second);
+        });
         for (const auto& [name, record] : book_.tables()) {
             if (!pattern.matches(name.first, name.second) || !record.identity[0].empty() ||
                 !knows_target_table(record, name, schemas))
@@ -304,8 +307,7 @@ Task<Result<std::set<TableName>>> ScopeService::take_tables(std::vector<std::str
             names.insert(name);
             has_match = true;
         }
-        if (!has_match)
-            co_return fail(Errc::not_found, fmt::format("no table that only the target has matches '{}'", text));
+        if (!has_match) co_return fail(Errc::not_found, fmt::format("no table matches '{}'", text));
     }
     if (dry_run) co_return names;
     for (const auto& name : names) {

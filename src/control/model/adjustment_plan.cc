@@ -103,6 +103,10 @@ class SidePlanner {
     }
 
   private:
+    bool is_shared(const cql::Table& table) const {
+        return side_ == Side::target && facts_.shared.contains({table.keyspace, table.name});
+    }
+
     TableUse use_of(const cql::Table& table) {
         if (!uses_) uses_ = facts_.uses();
         TableUse use;
@@ -115,6 +119,7 @@ class SidePlanner {
         if (has_default_rows) use.add({nullptr, facts_.default_phase}, side_);
         // The proxy sends CDC readers to the primary of the default phase.
         use.has_only_log |= routing::primary_of(facts_.default_phase) == side_;
+        if (is_shared(table)) use.add({nullptr, Phase::target_only}, side_);
         return use;
     }
 
@@ -140,6 +145,13 @@ class SidePlanner {
 
     std::string conflict_text(Kind kind, const cql::Table& table) const {
         const bool is_cdc = kind == Kind::cdc;
+        if (is_shared(table)) {
+            return fmt::format(
+                "a copy into {} on the target requires that {} is suspended there, and the table has other people's "
+                "tenants. {}",
+                table.cql_name(), is_cdc ? "CDC" : "its vector index",
+                schema::AcceptedLosses::remedy(table, consent_for(kind)));
+        }
         return fmt::format(
             "a copy into {0} on the {1} requires that {2} is suspended there, and {3} meanwhile. Copy all tenants of "
             "the table before the first {4}. {5}",
@@ -171,7 +183,10 @@ class SidePlanner {
 
     bool other_has(const Adjustment& part) const {
         if (other_ == nullptr) return false;
-        if (part.kind == Kind::view) return other_->table(part.keyspace, part.name) != nullptr;
+        if (part.kind == Kind::view) {
+            const auto* view = other_->table(part.keyspace, part.name);
+            return view != nullptr && view->base == part.table;
+        }
         const auto* twin = other_->table(part.keyspace, part.table);
         if (twin == nullptr) return false;
         if (part.kind == Kind::cdc) return twin->has_cdc_log;

@@ -4,6 +4,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -43,6 +44,8 @@ struct AdjustmentFacts {
     std::optional<ScopeUse> intent = std::nullopt;  ///< what a command is about to add to `uses`
     bool defer_indexes = false;
     schema::AcceptedLosses accepted = {};
+    /// Tables of the target with other people's tenants, by keyspace and name. Their applications use every part.
+    std::set<std::pair<std::string, std::string>> shared = {};
 };
 
 struct AdjustmentStep {

@@ -184,11 +184,11 @@ std::vector<routing::ClosedTable> disputed_tables(const TableRecords& records, c
             return one->scope.all_tenants() && routing::is_shadowed(one->phase) && one->scope.names(*contested);
         };
         if (contested && std::ranges::any_of(migrations, takes_it)) {
-            disputed.push_back({name.first, name.second, routing::ClosedTable::Rows::all,
-                                fmt::format("the target had a table {} before the source. If it has rows that the "
-                                            "source lacks, drop one of the two directly, or load these rows into the "
-                                            "source",
-                                            contested->cql_name())});
+            disputed.push_back(
+                {name.first, name.second, routing::ClosedTable::Rows::all,
+                 fmt::format("the target had a table {} before the source. If it has other columns, another default "
+                             "TTL or rows that the source lacks, drop one of the two directly, or make them equal",
+                             contested->cql_name())});
             continue;
         }
         if (const auto change = key_change_of(name, record, schemas, columns, migrations))

@@ -51,6 +51,10 @@ using TableRecords = std::map<TableName, TableRecord>;
 struct ServiceRecord {
     /// See FirstLook. `unconfirmed` has its findings unless this is `over`.
     enum class Look : std::uint8_t { over, due, done };
+    enum class Claim : std::uint8_t {
+        alike,  ///< the source has had the same definition; its rows have not been judged
+        own,    ///< Penumbra created or adopted it, or the operator has named it
+    };
     /// The nodes of a cluster as LossWatch last saw them.
     struct Ring {
         std::vector<std::string> hosts = {};
@@ -88,6 +92,8 @@ struct ServiceRecord {
     std::set<std::int64_t> inherited_ddl = {};
     /// While the journal of a former leader is missing: the TRUNCATEs and DROPs that may have overtaken its writes.
     std::vector<schema::Removal> removals = {};
+    /// By object_key(). See TargetOwnership.
+    std::map<std::string, Claim> target_objects = {};
 
     bool operator==(const ServiceRecord&) const = default;
 };

@@ -17,6 +17,7 @@ namespace json = boost::json;
 namespace {
 
 constexpr std::string_view kTableNotes = "notes/table:";
+constexpr std::string_view kTargetObjectNotes = "notes/target_object:";
 
 Rows ddl_rows(const std::vector<schema::OwedSchemaChange>& changes) {
     Rows rows;
@@ -151,6 +152,10 @@ RowChanges service_changes(const ServiceRecord& record, const Rows& stored) {
     // The note comes first: a change that is gone must not be missing in `inherited_ddl`.
     RowChanges changes{service_note(record)};
     std::ranges::move(difference(before, ddl_rows(record.pending_ddl)), std::back_inserter(changes));
+    Rows objects;
+    for (const auto& [key, claim] : record.target_objects)
+        set_note(objects, std::string(kTargetObjectNotes) + key, claim == ServiceRecord::Claim::own ? "own" : "alike");
+    std::ranges::move(difference(rows_with_prefix(stored, kTargetObjectNotes), objects), std::back_inserter(changes));
     return changes;
 }
 
@@ -160,6 +165,9 @@ Result<ServiceRecord> service_in(const Rows& rows) {
     try {
         auto record = service_from(json::parse(note));
         TRY(record.pending_ddl, ddl_in(rows));
+        TRY(const auto objects, notes_below(rows, kTargetObjectNotes));
+        for (const auto& [key, claim] : objects)
+            record.target_objects[key] = claim == "own" ? ServiceRecord::Claim::own : ServiceRecord::Claim::alike;
         return record;
     } catch (const std::exception& error) {
         return fail(Errc::corrupt, fmt::format("state store: {} is damaged: {}", kServiceNote, error.what()));

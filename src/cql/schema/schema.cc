@@ -231,6 +231,8 @@ std::vector<std::string> differences(const Table& left, const Table* right) {
     compare_indexes(left, *right, found);
     if (left.is_view != right->is_view) {
         found.push_back(name + (left.is_view ? " is a table instead of a view" : " is a view instead of a table"));
+    } else if (left.base != right->base) {
+        found.push_back(name + " is a view of " + right->base + " instead of " + left.base);
     } else if (left.is_view && conjuncts(left.where_clause) != conjuncts(right->where_clause)) {
         found.push_back(name + " selects rows WHERE " + right->where_clause + " instead of " + left.where_clause);
     }

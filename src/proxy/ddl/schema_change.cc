@@ -83,6 +83,8 @@ struct Work {
     schema::SchemaObject subject = {};
     /// Why it is not known whether the target may get the change. SchemaKeeper asks again.
     std::string why_deferred = {};
+    /// Why the target does not get the change, although it is wanted there.
+    std::string why_withheld = {};
     /// What the primary has created, if anything.
     std::optional<cql::SchemaStatement::Object> created = {};
 
@@ -158,6 +160,13 @@ struct Work {
     static Task<std::optional<Bytes>> refusal_there(const Work* work);
     /// The error for a change that would remove other people's rows on the target.
     static Task<std::optional<Bytes>> spare_others_rows(Work* work);
+    /// The error for a change that would reach other people's objects on the target. If no migration depends on the
+    /// change there, only the source gets it.
+    static Task<std::optional<Bytes>> spare_others_schema(Work* work);
+    /// The error, if any, for a change that Penumbra cannot judge now.
+    std::optional<Bytes> defer_or_refuse(const Error& error);
+    /// Whether rows of the subject are written to the target. A new table counts as its keyspace.
+    bool reaches_target() const;
     /// Runs the statement on the other cluster. It runs as Penumbra's own user, unless a session is given.
     Task<schema::MadeThere> repeat(sync::Acceptance /*by_primary*/, std::string text, Nanos timeout,
                                    cluster::Session* session = nullptr) const {
@@ -222,29 +231,70 @@ Task<std::optional<Bytes>> Work::refusal_there(const Work* work) {
     co_return co_await refusal_by(work->shard, work->client, side, &*work->statement, work->subject);
 }
 
+std::optional<Bytes> Work::defer_or_refuse(const Error& error) {
+    // The next leader would not know this change, and could run a later one before it.
+    if (error.code == Errc::shutting_down && shard->fleet()) {
+        return error_frame(client->version(), cql::ErrorCode::is_bootstrapping,
+                           "the leader of the fleet is changing; the statement was not executed");
+    }
+    if (primary == routing::Side::target)
+        return error_frame(client->version(), cql::ErrorCode::overloaded,
+                           "this change was not executed: " + error.what);
+    why_deferred = error.what;
+    return std::nullopt;
+}
+
+bool Work::reaches_target() const {
+    const auto& router = *shard->router();
+    const auto has_left_source = [&](const std::string& name) {
+        return std::ranges::any_of(router.table(subject.keyspace, name).phases(),
+                                   [](routing::Phase phase) { return phase != routing::Phase::source_only; });
+    };
+    const auto schema = router.schema();
+    if (!schema) return true;
+    if (schema->table(subject.keyspace, subject.name) != nullptr) return has_left_source(subject.name);
+    return std::ranges::any_of(schema->tables(), [&](const cql::Table* table) {
+        return table->keyspace == subject.keyspace && has_left_source(table->name);
+    });
+}
+
 Task<std::optional<Bytes>> Work::spare_others_rows(Work* work) {
     const bool is_shadow = work->there() == routing::Side::target;
-    if (work->is_complete || (is_shadow && !work->wanted_there)) co_return std::nullopt;
+    // A complete keyspace may hold other people's tables too.
+    if ((work->is_complete && !work->subject.name.empty()) || (is_shadow && !work->wanted_there))
+        co_return std::nullopt;
     if (is_shadow && !work->cluster(work->there()).is_connected()) {
         if (cql::ddl::removes_data(*work->statement)) work->why_deferred = "the cluster is not reachable";
         co_return std::nullopt;
     }
     const auto why = co_await schema::removal_refusal(work->context().check_removal, &*work->statement, work->keyspace);
-    if (why && why.value().empty()) co_return std::nullopt;
-    // The next leader would not know this change, and could run a later one before it.
-    if (!why && why.error().code == Errc::shutting_down && work->shard->fleet()) {
-        co_return error_frame(work->client->version(), cql::ErrorCode::is_bootstrapping,
-                              "the leader of the fleet is changing; the statement was not executed");
-    }
+    if (!why) co_return work->defer_or_refuse(why.error());
+    if (why.value().empty()) co_return std::nullopt;
     const auto own = work->cluster(work->primary).schema();
-    if (is_shadow && !why) {
-        work->why_deferred = why.error().what;
-    } else if (is_shadow && own && cql::ddl::changes_nothing(*work->statement, work->keyspace, *own)) {
-        work->wanted_there = false;
-    } else {
-        co_return error_frame(work->client->version(), why ? cql::ErrorCode::invalid : cql::ErrorCode::overloaded,
-                              why ? why.value() : "this change was not executed: " + why.error().what);
+    if (!is_shadow || !own || !cql::ddl::changes_nothing(*work->statement, work->keyspace, *own))
+        co_return error_frame(work->client->version(), cql::ErrorCode::invalid, why.value());
+    work->wanted_there = false;
+    co_return std::nullopt;
+}
+
+Task<std::optional<Bytes>> Work::spare_others_schema(Work* work) {
+    const bool is_shadow = work->there() == routing::Side::target;
+    // Where the target has replaced the source, the statement is the client's own, as on a direct connection.
+    const bool is_direct = work->is_complete || work->shard->router()->is_retired(routing::Side::source) ||
+                           routing::primary_of(work->shard->router()->default_phase()) == routing::Side::target;
+    if (is_shadow ? !work->wanted_there : is_direct) co_return std::nullopt;
+    const auto why = co_await schema::objection_to(work->context().target_guard, std::string(work->statement.text()),
+                                                   work->keyspace);
+    if (!why) co_return work->defer_or_refuse(why.error());
+    if (why.value().empty()) co_return std::nullopt;
+    const auto own = work->cluster(work->primary).schema();
+    const bool is_needless = own && cql::ddl::changes_nothing(*work->statement, work->keyspace, *own);
+    if (!is_shadow || (!is_needless && work->reaches_target())) {
+        co_return error_frame(work->client->version(), cql::ErrorCode::invalid,
+                              "this change was not executed: " + why.value());
     }
+    work->wanted_there = false;
+    if (!is_needless) work->why_withheld = why.value();
     co_return std::nullopt;
 }
 
@@ -471,12 +521,14 @@ Task<void> change_schema(ShardServices* shard, ClientPtr client, std::int16_t st
     auto refusal = reply ? std::nullopt : work.refusal();
     if (!refusal) refusal = co_await Work::refusal_there(&work);
     if (!refusal) refusal = co_await Work::spare_others_rows(&work);
+    if (!refusal) refusal = co_await Work::spare_others_schema(&work);
     if (refusal) {
         reply_outcome(*client, stream, std::move(*refusal), std::nullopt);
         co_return;
     }
     auto& owed = *shard->context().owed_schema;
     auto change = work.note();
+    const auto target_before = work.cluster(routing::Side::target).schema();
     const schema::OwedSchema::Announcement announcement(owed, *work.statement, work.keyspace, change.at);
     co_await announcement.prepare();
     // A change does not require every node, so it only waits a moment. A node that is silent for longer runs its copy
@@ -513,8 +565,12 @@ Task<void> change_schema(ShardServices* shard, ClientPtr client, std::int16_t st
             if (error) reply.emplace(std::move(*error));
         } else {
             if (work.is_complete) co_await Work::offer_to_source(&work, *accepted, change.statement);
+            if (!work.why_withheld.empty()) work.report(schema::withheld(change.statement, work.why_withheld), 0);
             co_await Work::see_schemas(&work);
         }
+        if (work.wanted_there || work.primary == routing::Side::target)
+            co_await schema::note_if_created(work.context().target_guard, &*work.statement, work.keyspace,
+                                             target_before);
     } else if (is_stored && cluster::is_surely_refused(*reply)) {
         co_await owed.settle(change.id);
     } else if (is_stored) {

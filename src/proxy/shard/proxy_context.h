@@ -87,6 +87,7 @@ struct ProxyContext {
     std::function<Task<void>()> on_pending_schema = {};
     schema::RemovalCheck check_removal = {};  ///< any shard; may be empty
     schema::RoleWatch roles = {};
+    schema::TargetGuard target_guard = {};
     /// Succeeds once the other proxies have closed these tables, too. Any shard; empty where there is no fleet.
     std::function<Task<Status>()> await_closures = {};
     /// AbandonedWrites::await_all() on the other proxies. Any shard; empty where there is no fleet.
@@ -117,7 +118,8 @@ struct ProxyContext {
                 .schema_timeout = options.schema_timeout,
                 .on_pending_schema = on_pending_schema,
                 .check_removal = check_removal,
-                .roles = roles};
+                .roles = roles,
+                .target_guard = target_guard};
     }
 };
 

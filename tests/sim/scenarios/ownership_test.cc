@@ -381,7 +381,7 @@ TEST(Ownership, NoCommandTakesATableOfTheShadow) {
         auto& world = scenario.world();
         give_the_standby_two_tables(world);
         EXPECT_THAT(world.command({"schema", "copy", "--table", "shop.ledger"}).errors, HasSubstr("would delete"));
-        EXPECT_THAT(world.command({"schema", "copy", "--table", "shop.orders"}).errors, HasSubstr("no table"));
+        EXPECT_THAT(world.command({"schema", "copy", "--table", "shop.absent"}).errors, HasSubstr("no table"));
         std::this_thread::sleep_for(Seconds(60));
         EXPECT_EQ(stored_on(world, Side::target, ledger_of("acme")), "(1)");
     });

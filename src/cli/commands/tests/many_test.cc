@@ -155,7 +155,10 @@ TEST(RunPrepare, StartsNothingUnlessTheTargetIsReady) {
     const auto ran = run_at(server, {"run", "--all", "--create", "--prepare"});
     EXPECT_EQ(ran.exit, Exit::refused);
     EXPECT_THAT(ran.out, HasSubstr("To do by hand:\n  a function"));
-    EXPECT_THAT(lines_of(server), ElementsAre("POST /v1/schema/copy"));
+    EXPECT_THAT(lines_of(server), ElementsAre("GET /v1/migrations", "GET /v1/status", "POST /v1/migrations",
+                                              "POST /v1/schema/copy", "POST /v1/roles/copy"));
+    for (const auto& asked : server.asked())
+        EXPECT_TRUE(asked.line.starts_with("GET") || asked.body.contains("\"dry_run\":true")) << asked.line;
 }
 
 TEST(RunCreate, ChecksEveryTenantBeforeItCreatesOne) {
