@@ -7,6 +7,7 @@
 
 #include "base/host_name.h"
 #include "control/checks/first_look.h"
+#include "control/model/object_owners.h"
 #include "member/abandoned_write_call.h"
 #include "member/calls.h"
 #include "member/closure_call.h"
@@ -312,10 +313,28 @@ routing::Closures FleetNode::closures() const {
     return control::closures_of(is_state_empty ? before_leader_ : state().service, std::move(closed), stored);
 }
 
+routing::OwnershipPtr FleetNode::ownership() const {
+    const auto side = routing::other(routing::primary_of(with_->default_phase()));
+    if (!with_->context.lends_login(side)) return nullptr;
+    std::vector<const control::Migration*> stored;
+    stored.reserve(state().migrations.size());
+    for (const auto& migration : state().migrations) stored.push_back(&migration);
+    return control::ownership_on(side,
+                                 {state().tables, state().service, stored, schemas(), state().clusters[0].is_retired});
+}
+
+bool FleetNode::has_new_ownership() const {
+    const auto now = ownership();
+    const auto routed = with_->proxy.router()->ownership();
+    return now && (!routed || *routed != *now);
+}
+
 Task<Status> FleetNode::await_closures() {
     const auto hold = watching_.try_hold();
     if (!hold) co_return fail(Errc::shutting_down, "the leader is stopping");
-    auto closing = member::await_closures(membership_.get(), &store_, with_->context.owed_schema->closed_tables());
+    auto tables = with_->context.owed_schema->closed_tables();
+    if (tables.empty() && !with_->context.lends_login(routing::Side::target)) co_return ok();
+    auto closing = member::await_closures(membership_.get(), &store_, std::move(tables));
     auto closed = co_await std::move(closing);
     co_return closed;
 }
@@ -359,6 +378,7 @@ Task<void> FleetNode::publish() {
         std::erase_if(earlier_tables_, [&](const auto& name) { return !existing.contains(name); });
     }
     input.closures = closures();
+    input.ownership = ownership();
     closures_version_ = state().version;
     has_undecided_tables_ = !undecided_tables().empty();
     input.availability = [this](const auto& phases) { return with_->roles.choose(phases); };
@@ -407,7 +427,7 @@ Task<void> FleetNode::watch_leader() {
         // The leader closes and opens tables, and stores failovers, without a change of the fleet's record.
         if (!workflow_routes_ && std::exchange(closures_version_, state().version) != state().version &&
             (update_failovers(migrations_, state().migrations) || closures() != with_->proxy.router()->closures() ||
-             control::foreign_tables(state().tables, schemas()) != foreign_))
+             control::foreign_tables(state().tables, schemas()) != foreign_ || has_new_ownership()))
             co_await publish();
         if (has_undecided_tables_ && !workflow_routes_ && membership_->store_is_ok()) {
             // StoreLink reports a failure, and the leader serves these tables meanwhile.

@@ -61,6 +61,8 @@ class FleetNode {
     control::Schemas schemas() const;
     std::vector<routing::ClosedTable> undecided_tables() const;
     routing::Closures closures() const;
+    routing::OwnershipPtr ownership() const;
+    bool has_new_ownership() const;
     fleet::Scopes pending() const;
     /// The ids that a leader announces. The first call of a term takes over those of the former leaders.
     fleet::Scopes written_tables();

@@ -210,6 +210,7 @@ Task<Status> Workflow::start() {
         surroundings.sessions[at] = check_sessions_[at].get();
     }
     surroundings.pending_ddl = context_.owed_schema;
+    surroundings.lends_login = [this](routing::Side side) { return context_.lends_login(side); };
     surroundings.schema_turns = context_.schema_turns;
     surroundings.readiness = readiness_.get();
     coordinator_ = std::make_unique<control::Coordinator>(std::move(options), std::move(surroundings));

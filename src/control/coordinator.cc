@@ -7,6 +7,7 @@
 
 #include "base/capacities.h"
 #include "control/checks/others_rows.h"
+#include "control/model/object_owners.h"
 #include "control/model/overlaps.h"
 #include "control/model/refusals.h"
 #include "control/state_metrics.h"
@@ -241,9 +242,11 @@ Task<void> Coordinator::close_unbuilt(Side to, std::vector<routing::ScopeId> arr
 Task<void> Coordinator::on_pending_schema() {
     const auto hold = queue_.gate.try_hold();
     if (!hold) co_return;
-    if (closer_.see_pending_changes()) co_await routes_.publish();
+    // A client without a login can use a new object only once the routes have its owner.
+    const bool lends_login = surroundings_.lends_login(Side::target);
+    if (closer_.see_pending_changes() || lends_login) co_await routes_.publish();
     // After a crash, only its record shows that a client has created a table that the source lacks.
-    if (!surroundings_.others) co_await flush();
+    if (!surroundings_.others || lends_login) co_await flush();
     if (!surroundings_.others || book_.is_service_stored()) co_return;
     // The other proxies of a fleet read the record from the store. Some tables open only once it is there.
     co_await flush();
@@ -299,6 +302,11 @@ Task<void> Coordinator::on_schema() {
     tables_.observe(surroundings_.schemas());
     ownership_.observe();
     co_await contests_.poll();
+    if (surroundings_.lends_login(Side::target)) {
+        const auto keys = keys_to_keep(
+            {book_.tables(), book_.service, {}, surroundings_.schemas(), book_.cluster(Side::source).is_retired});
+        for (const auto& key : keys) book_.service.target_objects.try_emplace(key, ServiceRecord::Claim::alike);
+    }
     co_await routes_.publish();
 }
 

@@ -198,7 +198,7 @@ class Coordinator {
     Log log_{"control"};
     CommandQueue queue_;
     Book book_;
-    TableWatch tables_{book_, options_.tenant_column, *surroundings_.pending_ddl};
+    TableWatch tables_{book_, options_.tenant_column, *surroundings_.pending_ddl, surroundings_.lends_login};
     ContestCheck contests_{surroundings_, tables_};
     TargetOwnership ownership_{options_, surroundings_, book_};
     Jobs jobs_;

@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "control/model/object_owners.h"
+
 namespace penumbra::control {
 
 using routing::Side;
@@ -23,9 +25,16 @@ routing::RouterPtr RoutePublisher::next_router(std::optional<routing::ScopeId> c
     input.schema = [this](Side side) { return surroundings_.cluster(side).schema(); };
     if (const auto one = changed ? book_.all().find(*changed) : book_.all().end(); one != book_.all().end()) {
         replay_scopes_.update(one->second, options_.tenant_column);
+        if (router_) input.ownership = router_->ownership();
         if (auto router = routers_.amend(input, one->second)) return router;
     }
     replay_scopes_.update(book_.all(), options_.default_phase, default_shadow_since_, options_.tenant_column);
+    input.ownership = nullptr;
+    if (const auto side = routing::other(routing::primary_of(options_.default_phase));
+        surroundings_.lends_login(side)) {
+        input.ownership = ownership_on(side, {book_.tables(), book_.service, input.migrations, surroundings_.schemas(),
+                                              book_.cluster(Side::source).is_retired});
+    }
     return routers_.build(input);
 }
 

@@ -26,7 +26,6 @@ Task<Status> call_member(Membership* membership, fleet::MemberId id, Deadline by
 }  // namespace
 
 Task<Status> await_closures(Membership* membership, StoreLink* store, std::vector<routing::ClosedTable> tables) {
-    if (tables.empty()) co_return ok();
     const auto by = Deadline::in(Shard::here().clock(), kClosureTimeout);
     AWAIT_OK(store->refresh());
     const auto& view = store->view();

@@ -34,13 +34,14 @@ Phase meet(std::span<const Phase> phases) {
 }
 
 Router::Router(Epoch epoch, Phase default_phase, ScopeMapPtr scopes, std::vector<MigrationRoute> migrations,
-               Availability availability, Closures closures, BorrowedSchemaPtr borrowed)
+               Availability availability, Closures closures, BorrowedSchemaPtr borrowed, OwnershipPtr ownership)
     : epoch_(epoch),
       scopes_(std::move(scopes)),
       migrations_(std::move(migrations)),
       availability_(availability),
       closures_(std::move(closures)),
-      borrowed_(std::move(borrowed)) {
+      borrowed_(std::move(borrowed)),
+      ownership_(std::move(ownership)) {
     ASSERT(migrations_.size() == scopes_->selectors().size());
     untouched_.others_ = {kDefaultScope, default_phase};
     untouched_.has_default_scope_ = true;

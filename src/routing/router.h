@@ -16,6 +16,7 @@
 #include "cql/schema/schema.h"
 #include "routing/borrowed_schema.h"
 #include "routing/closures.h"
+#include "routing/ownership.h"
 #include "routing/phase.h"
 #include "routing/phase_set.h"
 #include "routing/route.h"
@@ -99,7 +100,8 @@ class Router {
   public:
     /// `migrations` are those of `scopes`, in its order, which must be the order of their ids.
     Router(Epoch epoch, Phase default_phase, ScopeMapPtr scopes, std::vector<MigrationRoute> migrations,
-           Availability availability, Closures closures = {}, BorrowedSchemaPtr borrowed = nullptr);
+           Availability availability, Closures closures = {}, BorrowedSchemaPtr borrowed = nullptr,
+           OwnershipPtr ownership = nullptr);
     Router(const Router&) = delete;
     Router& operator=(const Router&) = delete;
 
@@ -145,6 +147,8 @@ class Router {
     const cql::SchemaPtr& schema() const { return scopes_->schema(); }
     /// Null if schema() is that of one cluster.
     const BorrowedSchemaPtr& borrowed_schema() const { return borrowed_; }
+    /// Null unless clients without a login run as Penumbra's own user on a cluster.
+    const OwnershipPtr& ownership() const { return ownership_; }
     /// Whether only the stand-in is known to have this table, although all its rows are routed to the other cluster.
     bool is_unknown_on_primary(std::string_view keyspace, std::string_view name) const;
     /// Of a statement that may touch anything: not understood, or no table of the schema.
@@ -167,6 +171,7 @@ class Router {
     Availability availability_;
     Closures closures_;
     BorrowedSchemaPtr borrowed_;
+    OwnershipPtr ownership_;
     PhaseSet migration_phases_;
     bool has_cleanups_ = false;
     TableRoutes untouched_;

@@ -365,3 +365,32 @@ def test_logins_with_one_cluster(tmp_path, guarded, logins, lost) -> None:
         logins_work()
         site.process.restart()
         logins_work()
+
+
+def test_a_client_without_a_login_reaches_only_what_was_moved(penumbra, guarded, source, connect, keyspace) -> None:
+    """The source asks for no password. The keyspace `logins` of the target is another team's."""
+    theirs = connect(guarded[1], auth_provider=SUPERUSER)
+    connect(source).execute(f"CREATE TABLE {keyspace}.notes (k int PRIMARY KEY)", timeout=60)
+    process = penumbra(*FLAGS[4:], target=guarded[1])
+    try:
+        process.cli("run", "moved", "--create", "--prepare", "--table", f"{keyspace}.*")
+        process.cli("complete", "moved")
+        theirs.execute(f"CREATE TABLE {keyspace}.wages (k int PRIMARY KEY)", timeout=60)
+        app = connect(process)
+        for statement in (
+            f"DROP TABLE IF EXISTS {keyspace}.wages",
+            f"DROP KEYSPACE {keyspace}",
+            f"ALTER TABLE {KEYSPACE}.t WITH default_time_to_live = 1",
+        ):
+            with pytest.raises(Unauthorized, match="no login on the target|it requires a login"):
+                app.execute(statement, timeout=60)
+        with pytest.raises(InvalidRequest, match="wages does not exist"):
+            app.execute(f"SELECT * FROM {keyspace}.wages")
+        assert not list(app.execute(f"SELECT * FROM {keyspace}.notes"))
+        assert list(connect(process).cluster.metadata.keyspaces[keyspace].tables) == ["notes"]
+        assert [row.name for row in app.execute(f"DESCRIBE TABLE {keyspace}.notes")] == ["notes"]
+        with pytest.raises(InvalidRequest, match="not found"):
+            app.execute(f"DESCRIBE TABLE {keyspace}.wages")
+    finally:
+        process.stop()
+        theirs.execute(f"DROP KEYSPACE IF EXISTS {keyspace}", timeout=60)

@@ -53,6 +53,8 @@ struct Surroundings {
     std::shared_ptr<sync::ReadBudget> budget = std::make_shared<sync::ReadBudget>();
 
     std::shared_ptr<schema::OwedSchema> pending_ddl = std::make_shared<schema::OwedSchema>();
+    /// Whether clients without a login run as Penumbra's own user on that cluster.
+    std::function<bool(routing::Side)> lends_login = [](routing::Side) { return false; };
     std::shared_ptr<proxy::WholeShadows> whole_shadows = std::make_shared<proxy::WholeShadows>();
     std::shared_ptr<schema::SchemaTurns> schema_turns = std::make_shared<schema::SchemaTurns>();
 

@@ -49,7 +49,7 @@ routing::RouterPtr RouterBuilder::build(const Input& input) {
     const auto combined = schema_of(input, availability, routes_, scope, unchanged);
     map_scopes(input, combined.schema, unchanged);
     return std::make_shared<routing::Router>(input.epoch, input.default_phase, scopes_, routes_, availability,
-                                             input.closures, combined.borrowed);
+                                             input.closures, combined.borrowed, input.ownership);
 }
 
 routing::RouterPtr RouterBuilder::amend(const Input& input, const Migration& migration) {
@@ -68,7 +68,7 @@ routing::RouterPtr RouterBuilder::amend(const Input& input, const Migration& mig
     if (is_new) extend(*scopes_, std::array{&migration});
     routes_ = std::move(routes);
     return std::make_shared<routing::Router>(input.epoch, input.default_phase, scopes_, routes_, availability,
-                                             input.closures, combined.borrowed);
+                                             input.closures, combined.borrowed, input.ownership);
 }
 
 bool RouterBuilder::is_prefix_of(std::span<const Migration* const> migrations) {

@@ -25,6 +25,7 @@ class RouterBuilder {
         std::function<routing::Availability(const routing::PhaseSet&)> availability = {};
         std::function<cql::SchemaPtr(routing::Side)> schema = {};  ///< null while unknown
         routing::Closures closures = {};
+        routing::OwnershipPtr ownership = nullptr;
     };
 
     routing::RouterPtr build(const Input& input);

@@ -87,7 +87,10 @@ TableRecord::Origin TableWatch::origin_of(const TableName& name, const TableReco
                                           bool is_first_sight) const {
     using enum TableRecord::Origin;
     if (after.identity[1].empty() || INJECT("control.own_foreign_tables")) return own;
-    const bool is_on_source = !after.identity[0].empty();
+    // A retired source keeps the names of tables that have been dropped since. They must not open a later table to
+    // clients without a login.
+    const bool is_source_stale = book_.cluster(routing::Side::source).is_retired && lends_login_(routing::Side::target);
+    const bool is_on_source = !after.identity[0].empty() && !is_source_stale;
     if (!schemas_[1] || knows_target_table(before, name, schemas_)) {
         if (before.origin == own) return own;
         return is_on_source ? contested : foreign;

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <functional>
 #include <string>
 #include <vector>
 
@@ -13,8 +14,10 @@ namespace penumbra::control {
 /// through Penumbra loses its proof, and no other table does. Lives on the control shard.
 class TableWatch {
   public:
-    TableWatch(Book& book, routing::TenantColumns columns, const schema::OwedSchema& changes)
-        : book_(book), columns_(std::move(columns)), changes_(changes) {}
+    /// See Surroundings::lends_login.
+    TableWatch(Book& book, routing::TenantColumns columns, const schema::OwedSchema& changes,
+               std::function<bool(routing::Side)> lends_login)
+        : book_(book), columns_(std::move(columns)), changes_(changes), lends_login_(std::move(lends_login)) {}
 
     /// Call it before routes are published for new schemas.
     void observe(const Schemas& schemas);
@@ -55,6 +58,7 @@ class TableWatch {
     Book& book_;
     const routing::TenantColumns columns_;
     const schema::OwedSchema& changes_;
+    const std::function<bool(routing::Side)> lends_login_;
     Schemas schemas_;
     std::set<TableName> contested_;
     std::vector<routing::ClosedTable> disputed_;

@@ -9,10 +9,23 @@
 
 namespace penumbra::proxy {
 
-std::string anonymous_refusal(const ShardServices& shard, const ClientIdentity& client, routing::Side side) {
-    if (client.login(side, Role::primary) || !shard.context().cluster(side).authenticator()) return {};
-    return fmt::format("this statement requires a login on the {} cluster, and this client has none. Run it there",
-                       routing::to_string(side));
+bool borrows_login(const ShardServices& shard, const ClientIdentity& client, routing::Side side) {
+    if (client.login(side, Role::primary)) return false;
+    return shard.context().cluster(side).authenticator() || (!client.has_login() && shard.context().lends_login(side));
+}
+
+std::optional<LoginLimit> login_refusal(const ShardServices& shard, const ClientIdentity& client, const Plan& plan,
+                                        routing::Phase phase) {
+    if (!plan.login_limit) return std::nullopt;
+    for (const auto side : routing::kSides) {
+        const bool is_reached = side == routing::primary_of(phase) || routing::is_shadowed(phase);
+        if (!is_reached || !borrows_login(shard, client, side)) continue;
+        return LoginLimit{plan.login_limit->code,
+                          fmt::format("{}. This client has no login on the {} cluster, so it reaches only what "
+                                      "Penumbra has moved or created. Run the statement there with a login",
+                                      plan.login_limit->why, routing::to_string(side))};
+    }
+    return std::nullopt;
 }
 
 std::string stand_in_refusal(const ShardServices& shard, const ClientIdentity& client) {

@@ -2,10 +2,12 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "cluster/cluster.h"
 #include "proxy/client/client_identity.h"
+#include "proxy/plan/plan.h"
 #include "runtime/task.h"
 
 /// What the proxy checks itself, because a cluster sees Penumbra's connections and not the client's.
@@ -13,9 +15,13 @@ namespace penumbra::proxy {
 
 class ShardServices;
 
-/// Why the client must not run a statement about roles or system tables on `side`. Empty if it may. A client that was
-/// not asked for a password has Penumbra's own user on a cluster that requires one.
-std::string anonymous_refusal(const ShardServices& shard, const ClientIdentity& client, routing::Side side);
+/// Whether the client runs as Penumbra's own user on `side`: it was asked for no password, and that cluster requires
+/// one.
+bool borrows_login(const ShardServices& shard, const ClientIdentity& client, routing::Side side);
+
+/// The error for a statement that must not go to a cluster of `phase`, because of its Plan::login_limit.
+std::optional<LoginLimit> login_refusal(const ShardServices& shard, const ClientIdentity& client, const Plan& plan,
+                                        routing::Phase phase);
 
 /// Why a cluster that stands in for the primary of `phase` must not judge the client's access to roles: it may check
 /// less. Empty if none stands in, or the client has no login.

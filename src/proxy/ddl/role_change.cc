@@ -300,10 +300,6 @@ Task<void> change_role(ShardServices* shard, ClientPtr client, std::int16_t stre
     }
     const auto primary = shard->default_primary();
     const auto other = routing::other(primary);
-    if (const auto why = anonymous_refusal(*shard, client->identity(), primary); !why.empty()) {
-        client->reply_error(stream, cql::ErrorCode::unauthorized, why);
-        co_return;
-    }
     const auto why_not = stand_in_refusal(*shard, client->identity());
     bool is_unchecked = false;
     if (!why_not.empty()) is_unchecked = co_await checks_no_permissions(shard, client, primary);

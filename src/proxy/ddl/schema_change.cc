@@ -12,6 +12,7 @@
 #include "cql/language/parser.h"
 #include "cql/protocol/response_peeks.h"
 #include "proxy/client/backend_reply.h"
+#include "proxy/client/login_checks.h"
 #include "proxy/ddl/authorization.h"
 #include "proxy/ddl/key_change.h"
 #include "proxy/ddl/role_change.h"
@@ -156,6 +157,8 @@ struct Work {
     std::optional<Bytes> refusal() const;
     schema::OwedSchemaChange note() const;
     void report(schema::SchemaChangeRecord record, std::uint64_t id) const;
+    /// The error for a change that must not run on that cluster as Penumbra's own user.
+    static Task<std::optional<Bytes>> refusal_without_login(const Work* work, routing::Side side);
     /// The error for a change that the client's user may not make on the other cluster.
     static Task<std::optional<Bytes>> refusal_there(const Work* work);
     /// The error for a change that would remove other people's rows on the target.
@@ -207,6 +210,25 @@ std::optional<Bytes> Work::refusal() const {
                            "earlier schema changes are pending for the target; this one was not executed");
     }
     return std::nullopt;
+}
+
+Task<std::optional<Bytes>> Work::refusal_without_login(const Work* work, routing::Side side) {
+    const auto& client = work->client->identity();
+    if (!borrows_login(*work->shard, client, side) || work->shard->router()->is_retired(side)) co_return std::nullopt;
+    // Somebody else may have created the object a moment ago. The statement of a silent shadow becomes pending.
+    if (auto& cluster = work->cluster(side); cluster.is_connected()) {
+        const auto& clock = Shard::here().clock();
+        const auto by = Deadline::in(clock, work->shard->options().request_timeout / 2);
+        const auto seen = co_await cluster.schema_as_of(clock.now(), by);
+        if (!seen && side == work->primary) {
+            co_return error_frame(work->client->version(), cql::ErrorCode::overloaded,
+                                  "this change was not executed: " + seen.error().what);
+        }
+    }
+    const auto plan = make_plan(*work->statement, work->keyspace, work->shard->router());
+    const auto limit = login_refusal(*work->shard, client, *plan, routing::only(side));
+    if (!limit) co_return std::nullopt;
+    co_return error_frame(work->client->version(), limit->code, limit->why);
 }
 
 Task<std::optional<Bytes>> Work::refusal_there(const Work* work) {
@@ -486,12 +508,26 @@ Task<void> Work::see_schemas(const Work* work) {
     }
 }
 
+/// A client without a login can use a new object only once its owner is stored, and known to every proxy.
+Task<void> announce_owner(ShardServices* shard) {
+    const auto& context = shard->context();
+    co_await schema::publish_pending(context.on_pending_schema);
+    if (!context.await_closures) co_return;
+    const auto known = co_await context.await_closures();
+    if (!known)
+        shard->log().warn("a proxy does not know the owner of a new object yet", {kv("error", known.error().what)});
+}
+
 }  // namespace
 
 Task<void> change_schema(ShardServices* shard, ClientPtr client, std::int16_t stream, std::string text,
                          std::string keyspace, cluster::Traced traced) {
     Work work{shard, client, cql::OwnedStatement(std::move(text)), std::move(keyspace), traced};
     work.choose_primary();
+    if (auto beyond = co_await Work::refusal_without_login(&work, work.primary)) {
+        reply_outcome(*client, stream, std::move(*beyond), std::nullopt);
+        co_return;
+    }
     const auto turn_by = Deadline::in(Shard::here().clock(), shard->options().request_timeout);
     std::optional<schema::SchemaTurns::Turn> turn;
     std::optional<Result<Bytes>> reply;
@@ -519,9 +555,12 @@ Task<void> change_schema(ShardServices* shard, ClientPtr client, std::int16_t st
     }
     if (work.may_change_foreign_object()) work.wanted_there = false;
     auto refusal = reply ? std::nullopt : work.refusal();
+    if (!refusal && !reply) refusal = co_await Work::refusal_without_login(&work, work.primary);
     if (!refusal) refusal = co_await Work::refusal_there(&work);
     if (!refusal) refusal = co_await Work::spare_others_rows(&work);
     if (!refusal) refusal = co_await Work::spare_others_schema(&work);
+    if (!refusal && (work.wanted_there || work.is_complete))
+        refusal = co_await Work::refusal_without_login(&work, work.there());
     if (refusal) {
         reply_outcome(*client, stream, std::move(*refusal), std::nullopt);
         co_return;
@@ -583,6 +622,7 @@ Task<void> change_schema(ShardServices* shard, ClientPtr client, std::int16_t st
     }
     if (followers != nullptr) followers->share(table_id);
     turn.reset();
+    if (work.created && shard->context().lends_login(routing::Side::target)) co_await announce_owner(shard);
     reply_outcome(*client, stream, *reply, work.primary);
 }
 

@@ -12,6 +12,11 @@ bool shows_schema_event(const routing::Router& router, routing::Side from, Bytes
     const auto event = cql::decode_event(viewed.value());
     const auto* change = event ? std::get_if<cql::SchemaChange>(&event.value()) : nullptr;
     if (!change) return false;
+    // A new keyspace has no owner yet.
+    const auto& ownership = router.ownership();
+    if (ownership && ownership->side == from && (change->target != "KEYSPACE" || change->change != "CREATED") &&
+        ownership->of(routing::Ownership::Kind::keyspace, change->keyspace) == routing::Ownership::Owner::others)
+        return false;
     const auto table = change->target == "TABLE" ? std::string_view(change->name) : std::string_view();
     const bool is_metadata_side = from == router.metadata_side();
     if (router.is_complete(change->keyspace, table)) {

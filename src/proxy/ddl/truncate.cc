@@ -8,6 +8,7 @@
 
 #include "cql/language/parser.h"
 #include "proxy/client/backend_reply.h"
+#include "proxy/client/login_checks.h"
 #include "proxy/ddl/authorization.h"
 #include "proxy/plan/closed_rows.h"
 #include "proxy/plan/plan.h"
@@ -100,6 +101,10 @@ Task<void> truncate(ShardServices* shard, ClientPtr client, std::int16_t stream,
                                 "the request timed out waiting for a phase change; it was not executed");
             co_return;
         }
+    }
+    if (const auto limit = login_refusal(*shard, client->identity(), *plan, routing::meet(phases))) {
+        client->reply_error(stream, limit->code, limit->why);
+        co_return;
     }
     if (const auto why = closure_of(*plan, {}); !why.empty()) {
         for (const auto scope : scopes) shard->gate(scope).count_failure();

@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "base/inject.h"
 #include "proxy/client/login_checks.h"
+#include "proxy/client/paging.h"
 #include "proxy/exchange/exchange_pool.h"
 #include "proxy/exchange/hand_over.h"
 #include "proxy/exchange/read_sampling.h"
@@ -75,6 +76,8 @@ void Exchange::start() {
     if (hand_over(shard_, request_)) return finish();
     Phases phases;
     if (!route(phases)) return;
+    if (request_.traits.needs_screening && !check_login(phases)) [[unlikely]]
+        return;
     if (shard_.router()->has_cleanups()) [[unlikely]] {
         if (const auto why = cleanup_refusal(request_, *shard_.router()); !why.empty())
             return refuse(cql::ErrorCode::invalid, why);
@@ -187,6 +190,29 @@ void Exchange::on_leader_end(AtLeader how) {
     advance();
 }
 
+bool Exchange::check_login(const Phases& phases) {
+    Phases reached = phases;
+    if (request_.has_cursor()) {
+        const bool is_merged = is_merged_paging_state(request_.parameters.paging_state->bytes());
+        const auto issuer = request_.page_side.value_or(issuer_of_untagged(request_.phase));
+        reached.push_back(routing::only(issuer));
+        if (is_merged) reached.push_back(routing::only(routing::other(issuer)));
+    }
+    // Only a request for rows involves the shadow.
+    const bool asks_one = request_.is_prepare() || (request_.is_read() && !request_.touches_rows());
+    for (const auto& piece : request_.pieces) {
+        for (auto phase : reached) {
+            if (asks_one) phase = routing::only(routing::primary_of(phase));
+            const auto refusal = login_refusal(shard_, request_.client->identity(), *piece.plan, phase);
+            if (!refusal) continue;
+            gates_.end_hold();
+            refuse(refusal->code, refusal->why);
+            return false;
+        }
+    }
+    return true;
+}
+
 bool Exchange::screen() {
     std::string_view closed = closed_rows_refusal(request_);
     const auto refuses_counters = [this](routing::ScopeId scope) {
@@ -208,12 +234,8 @@ bool Exchange::screen() {
         refuse(cql::ErrorCode::invalid, why);
         return false;
     }
-    if (request_.any_plan(&Plan::is_privileged)) {
-        const auto side = request_.page_side.value_or(routing::primary_of(request_.phase));
-        auto why = anonymous_refusal(shard_, request_.client->identity(), side);
-        if (why.empty() && request_.any_plan(&Plan::names_role_table))
-            why = stand_in_refusal(shard_, request_.client->identity());
-        if (!why.empty()) {
+    if (request_.any_plan(&Plan::names_role_table)) {
+        if (const auto why = stand_in_refusal(shard_, request_.client->identity()); !why.empty()) {
             gates_.end_hold();
             refuse(cql::ErrorCode::unauthorized, why);
             return false;
@@ -222,7 +244,13 @@ bool Exchange::screen() {
     if (!request_.is_read()) return true;
     const auto& piece = request_.pieces.front();
     if (piece.plan->estimated) request_.phase = estimating_phase(piece, shard_.context()).value_or(request_.phase);
-    if (!piece.plan->reads_borrowed_schema || request_.has_cursor()) return true;
+    const auto side = request_.page_side.value_or(routing::primary_of(request_.phase));
+    const bool is_filtered = piece.plan->lists_objects && borrows_login(shard_, request_.client->identity(), side);
+    if (is_filtered && request_.has_cursor()) {
+        refuse(cql::ErrorCode::invalid, "another cluster now answers this read of the schema; begin it again");
+        return false;
+    }
+    if (!is_filtered && (!piece.plan->reads_borrowed_schema || request_.has_cursor())) return true;
     split();
     return false;
 }
@@ -259,8 +287,11 @@ Task<void> Exchange::run_split(Exchange* self) {
                          .keyspace = whole.keyspace,
                          .batch_type = whole.batch_type,
                          .timestamp = own_timestamp.value_or(self->shard_.timestamps().next()),
-                         .deadline = self->request_.deadline};
-    const bool reads_schema = whole.pieces.front().plan->reads_borrowed_schema && !whole.has_cursor();
+                         .deadline = self->request_.deadline,
+                         .primary = routing::primary_of(whole.phase)};
+    const bool reads_schema =
+        (whole.pieces.front().plan->reads_borrowed_schema || whole.pieces.front().plan->lists_objects) &&
+        !whole.has_cursor();
     auto* const run = whole.is_write() ? split_write : reads_schema ? schema_read : merged_read;
     self->split_ = &request;
     const auto response = co_await run(&request);
@@ -401,7 +432,9 @@ bool Exchange::retry_trace(const cql::FrameView* frame) {
     if (request_.pieces.size() != 1 || !request_.pieces.front().plan->reads_traces) [[likely]]
         return false;
     const auto other = routing::other(primary_.side());
-    if (!request_.deadline.is_armed() || request_.has_cursor() || shard_.router()->is_retired(other)) return false;
+    if (!request_.deadline.is_armed() || request_.has_cursor() || shard_.router()->is_retired(other) ||
+        borrows_login(shard_, request_.client->identity(), other))
+        return false;
     if (frame && frame->header.opcode == cql::Opcode::result) {
         const auto rows = cql::decode_rows(*frame);
         if (!rows || rows.value().row_count() > 0) return false;
@@ -418,6 +451,7 @@ bool Exchange::retry_prepare() {
     const bool may_answer =
         shard_.context().cluster(other).is_connected() || has_two_primaries(*request_.pieces.front().plan);
     if (!request_.deadline.is_armed() || !may_answer || shard_.router()->is_retired(other) ||
+        login_refusal(shard_, request_.client->identity(), *request_.pieces.front().plan, routing::only(other)) ||
         std::exchange(flags_.asked_both, true))
         return false;
     primary_.reset();

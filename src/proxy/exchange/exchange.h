@@ -104,6 +104,7 @@ class Exchange final : MirroredWrite::Coordinator, ScopeGate::Waiter, Forwarder:
     bool admit_unknown_table();
     bool route(Phases& phases);
     bool serve_here(const Phases& phases);
+    bool check_login(const Phases& phases);
     bool screen();
     bool evaluate_volatiles();
     void start_subrequest();

@@ -8,6 +8,7 @@
 #include "cql/language/parser.h"
 #include "cql/language/rewrite.h"
 #include "proxy/client/backend_reply.h"
+#include "proxy/client/login_checks.h"
 #include "proxy/ddl/leader_change.h"
 #include "proxy/ddl/role_change.h"
 #include "proxy/ddl/schema_change.h"
@@ -106,6 +107,14 @@ void run_statement(ShardServices& shard, const ClientRequest& request, const Pie
             return spawn(ask_leader_to_change(&shard, client, stream, kind, text(), keyspace, traced));
         return client->reply_error(stream, cql::ErrorCode::is_bootstrapping,
                                    "this proxy is not the leader of the fleet; the statement was not executed");
+    }
+    // A schema change and a TRUNCATE ask when they know their clusters.
+    if (kind == Plan::Kind::virtual_table || kind == Plan::Kind::role_change) {
+        const auto side = shard.default_primary();
+        const bool is_mirrored = kind == Plan::Kind::role_change && !shard.router()->is_retired(routing::other(side));
+        const auto phase = is_mirrored ? routing::Phase::shadow_sync : routing::only(side);
+        if (const auto refusal = login_refusal(shard, client->identity(), *piece.plan, phase))
+            return client->reply_error(stream, refusal->code, refusal->why);
     }
     switch (kind) {
         case Plan::Kind::use:

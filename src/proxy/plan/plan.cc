@@ -307,10 +307,10 @@ PlanPtr make_plan(const cql::Statement& statement, std::string_view keyspace, ro
         if (plan->is_select && table) plan->estimated = estimated_table_of(statement, *table, finder);
     }
     plan->names_role_table = std::ranges::any_of(plan->parts, has_roles);
-    plan->is_privileged =
-        plan->kind == Plan::Kind::primary_only || statement.kind == StatementKind::list || plan->names_role_table;
+    plan->login_limit = login_limit_of(statement, keyspace, plan->router->ownership().get());
+    plan->lists_objects = statement.kind == StatementKind::describe || listed_object_of(statement, keyspace);
     plan->needs_screening = plan->reads_borrowed_schema || plan->is_transaction || plan->has_json_statics ||
-                            plan->estimated || plan->is_privileged || may_be_closed(*plan) ||
+                            plan->estimated || plan->login_limit || plan->lists_objects || may_be_closed(*plan) ||
                             (plan->is_counter && plan->kind == Plan::Kind::write);  // see CatchUpMode
     if (plan->kind == Plan::Kind::write) {
         if (statement.kind == StatementKind::batch) add_timestamp(statement, finder, *plan);

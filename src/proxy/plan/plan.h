@@ -14,6 +14,7 @@
 #include "cluster/table_route.h"
 #include "cql/language/statement.h"
 #include "cql/protocol/requests.h"
+#include "proxy/plan/login_limit.h"
 #include "proxy/plan/repeated_names.h"
 #include "proxy/plan/value_source.h"
 #include "proxy/plan/volatiles.h"
@@ -163,11 +164,11 @@ struct Plan {
     bool is_transaction = false;
     bool has_json_statics = false;                    ///< in one of its parts
     std::shared_ptr<const EstimatedTable> estimated;  ///< null for most
-    /// It reads or changes roles, password hashes, service levels or a system table, which an anonymous client must not
-    /// do as Penumbra's own user.
-    bool is_privileged = false;
+    std::shared_ptr<const LoginLimit> login_limit;    ///< null for most
+    /// A DESCRIBE or a SELECT whose rows may name objects that Penumbra does not own: see schema_read().
+    bool lists_objects = false;
     bool names_role_table = false;
-    /// One of those five, or it may touch closed rows. Other requests pay one branch for all.
+    /// One of those six, or it may touch closed rows. Other requests pay one branch for all.
     bool needs_screening = false;
     /// The table whose CDC log a SELECT reads, in the keyspace of its part. Empty for other statements.
     std::string cdc_base;

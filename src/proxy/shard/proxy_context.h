@@ -88,7 +88,8 @@ struct ProxyContext {
     schema::RemovalCheck check_removal = {};  ///< any shard; may be empty
     schema::RoleWatch roles = {};
     schema::TargetGuard target_guard = {};
-    /// Succeeds once the other proxies have closed these tables, too. Any shard; empty where there is no fleet.
+    /// Succeeds once the other proxies have closed these tables too, and know the owners of new objects. Any shard;
+    /// empty where there is no fleet.
     std::function<Task<Status>()> await_closures = {};
     /// AbandonedWrites::await_all() on the other proxies. Any shard; empty where there is no fleet.
     std::function<Task<bool>(routing::Side)> await_abandoned_writes = {};
@@ -107,6 +108,13 @@ struct ProxyContext {
     cql::ddl::Options ddl[2];  ///< by the Side that schema changes are translated for
 
     cluster::Cluster& cluster(routing::Side side) const { return *clusters[static_cast<std::size_t>(side)]; }
+    /// Whether clients run as Penumbra's own user on that cluster, because only it requires a password. A cluster that
+    /// has not been reached yet requires one if Penumbra has a user for it.
+    bool lends_login(routing::Side side) const {
+        const auto& there = cluster(side);
+        return !cluster(routing::other(side)).authenticator() &&
+               (there.authenticator() || (!there.topology() && !there.options().pool.credentials.username.empty()));
+    }
     schema::Context schema_context() const {
         return {.clusters = {clusters[0], clusters[1]},
                 .ddl = {ddl[0], ddl[1]},

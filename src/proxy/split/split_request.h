@@ -37,6 +37,7 @@ struct SplitRequest {
     cql::BatchType batch_type;  ///< valid for a BATCH frame
     std::int64_t timestamp;
     Deadlines::Timer& deadline;
+    routing::Side primary = routing::Side::source;  ///< of a read of the schema
     std::vector<OneShot<Unit>> unfinished = {};
     /// Nothing was written. The request leaves its gates and begins again, and its response is ignored.
     bool starts_over = false;

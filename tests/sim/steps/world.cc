@@ -160,7 +160,7 @@ void World::create_users() {
                            "GRANT SELECT ON ALL KEYSPACES TO " + kWriter,
                            "GRANT MODIFY ON ALL KEYSPACES TO " + kWriter,
                            "GRANT SELECT ON ALL KEYSPACES TO " + kReader};
-    for (const auto& statement : statements) source_.execute(statement);
+    for (const auto& statement : features.has(Feature::open_source) ? Words() : statements) source_.execute(statement);
     if (!features.has(Feature::open_target)) target_.execute(statements.front());
     // No copy makes a superuser on a target that others use.
     if (features.has(Feature::renamed_keyspaces) && !features.has(Feature::open_target)) {

@@ -65,6 +65,7 @@ constexpr auto kOdds = std::to_array<FeatureOdds>({
     {Feature::renamed_keyspaces, "renamed_keyspaces", kOnlyByName},  // map-keyspace and a decoy; see draw()
     {Feature::live_config, "live_config", kOnlyByName},              // files change without a signal; see draw()
     {Feature::short_lists, "short_lists", kOnlyByName},              // further small capacities; see draw()
+    {Feature::open_source, "open_source", kOnlyByName},              // with logins, only the target checks passwords
 });
 
 /// A feature gives another one a further chance. The rules apply in this order.

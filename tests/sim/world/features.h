@@ -61,6 +61,7 @@ enum class Feature : std::uint8_t {
     renamed_keyspaces,
     live_config,
     short_lists,
+    open_source,
 };
 
 /// Each seed turns on a random subset, so that rare combinations are frequent in some rounds.

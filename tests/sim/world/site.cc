@@ -31,8 +31,8 @@ ClusterOptions options_of(routing::Side side, const Features& features, const st
     options.release = is_4_1 ? Release::v4_1 : Release::v5_0;
     options.seed = seed;
     options.tokens_per_node = 2;
-    options.has_passwords =
-        features.has(Feature::logins) && (side == routing::Side::source || !features.has(Feature::open_target));
+    options.has_passwords = features.has(Feature::logins) &&
+                            !features.has(side == routing::Side::source ? Feature::open_source : Feature::open_target);
     options.spare_nodes = spares_of(features);
     if (side == routing::Side::target && features.has(Feature::renamed_keyspaces))
         options.own_names = {{"shop", "ref"}, {"ref", "reference_data"}, {kDecoyKeyspace, "shop"}};
