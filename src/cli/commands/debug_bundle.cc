@@ -41,7 +41,7 @@ Exit run_debug_bundle(Session& session) {
     const auto& migrations = asked.value().document;
     const bool has_leader = !find(migrations, "fleet");
     if (has_leader && asked.value().refused()) return session.refused(asked.value());
-    Redactor redactor({session.around().token});
+    Redactor redactor({session.around().token.text});
     redactor.learn_tenants(migrations);
     if (has_leader) {
         const auto audit = session.client().send({Method::get, "/v1/audit"});
