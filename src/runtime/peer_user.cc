@@ -51,6 +51,9 @@ Result<inet_diag_msg> find_tcp_socket(const Endpoint& from, const Endpoint& to) 
     id.idiag_cookie[0] = id.idiag_cookie[1] = INET_DIAG_NOCOOKIE;
 
     const int kernel = ::socket(AF_NETLINK, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, NETLINK_SOCK_DIAG);
+    if (kernel < 0 && errno == EAFNOSUPPORT)
+        return fail(Errc::unsupported,
+                    "a sandbox forbids AF_NETLINK; add it to RestrictAddressFamilies of the service");
     if (kernel < 0) return fail(system_error("cannot open", "an AF_NETLINK socket", errno));
     struct {
         nlmsghdr header;

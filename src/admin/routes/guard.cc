@@ -80,8 +80,7 @@ std::variant<Identity, http::Response> Guard::admit(const http::Request& request
     if (const auto origin = check_origin(request); !origin) return http::error_response(origin.error());
     if (const auto host = check_host(request, *this); !host) return http::error_response(host.error());
     if (access.is_open() && !request.peer) {
-        return http::error_response(request.peer.error(),
-                                    "use sudo, join that group, or start penumbra serve with --admin-tokens FILE", 403);
+        return http::error_response(request.peer.error(), "admit further users with --admin-tokens FILE", 403);
     }
     if (access.is_open() && request.relayed && !request.vouched) {
         return http::error_response(

@@ -70,7 +70,7 @@ Status check_local_user(int connection) {
     const auto user = peer_user(connection);
     const auto own = ::geteuid();
     if (user && (*user == own || *user == 0 || is_in_group(*user, kPackageGroup))) return ok();
-    const auto cause = user ? fmt::format("you are the user {}", user_name_of(*user))
+    const auto cause = user ? fmt::format("you are the user {}, so use sudo or join that group", user_name_of(*user))
                             : fmt::format("your user is unknown: {}", user.error().what);
     return fail(Errc::invalid_argument,
                 fmt::format("without --admin-tokens, the admin API serves only the user who runs Penumbra ({}), root "

@@ -275,7 +275,7 @@ TEST_F(FleetAdminTest, NamesALeaderThatItCannotAskItself) {
 TEST_F(FleetAdminTest, RelaysARequestOnlyOnce) {
     start();
     elect(next_.address);
-    EXPECT_EQ(get("/v1/status", {{std::string(http::kRelayedHeader), "1"}}).status, 503U);
+    EXPECT_EQ(get("/v1/status", {{std::string(http::kRelayedHeader), std::string(http::kVouched)}}).status, 503U);
     EXPECT_EQ(next_.requests, 0);
 }
 
