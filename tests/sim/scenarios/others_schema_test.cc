@@ -151,7 +151,6 @@ Words changes_of_product() {
             "DROP MATERIALIZED VIEW app.sorted",
             "ALTER TYPE app.spot ADD y int",
             "DROP TYPE app.spare",
-            "CREATE OR REPLACE FUNCTION app.same (a int) CALLED ON NULL INPUT RETURNS int LANGUAGE java AS 'return 1;'",
             "DROP FUNCTION app.same",
             "ALTER KEYSPACE app WITH durable_writes = false",
             kBills,
