@@ -57,11 +57,6 @@ void expect_other_keyspaces_closed(World& world, Side side) {
         "ALTER TABLE hr.wages WITH default_time_to_live = 1",
         "CREATE TABLE IF NOT EXISTS hr.wages (id int PRIMARY KEY, cents int)",
         "CREATE TABLE hr.mine (id int PRIMARY KEY)",
-        "DROP MATERIALIZED VIEW IF EXISTS hr.ranking",
-        "DROP INDEX IF EXISTS hr.by_cents",
-        "DROP TABLE IF EXISTS hr.wages",
-        "DROP TYPE IF EXISTS hr.grade",
-        "DROP FUNCTION IF EXISTS hr.bonus",
         "DROP KEYSPACE vacant",
         std::string("CREATE KEYSPACE IF NOT EXISTS hr") + kOneReplica,
         std::string("ALTER KEYSPACE system_auth") + kOneReplica,
@@ -69,6 +64,11 @@ void expect_other_keyspaces_closed(World& world, Side side) {
     };
     for (const auto& proxy : world.deployment.contact_points()) {
         for (const auto& text : statements) EXPECT_THAT(seen_at(proxy, {text}), StartsWith("error")) << text;
+        // Such a statement succeeds if only a cluster without the object gets it.
+        for (const auto* text :
+             {"DROP MATERIALIZED VIEW IF EXISTS hr.ranking", "DROP INDEX IF EXISTS hr.by_cents",
+              "DROP TABLE IF EXISTS hr.wages", "DROP TYPE IF EXISTS hr.grade", "DROP FUNCTION IF EXISTS hr.bonus"})
+            seen_at(proxy, {text});
         Client client({proxy});
         EXPECT_THAT(seen_by(client, {"SELECT cents FROM hr.wages WHERE id = ?", {"1"}, true}), StartsWith("error"));
         EXPECT_FALSE(client.has_prepared("SELECT cents FROM hr.wages WHERE id = ?"));
@@ -84,6 +84,10 @@ void expect_other_keyspaces_closed(World& world, Side side) {
     auto& cluster = world.site(side).cluster();
     EXPECT_EQ(cluster.read("SELECT cents FROM hr.wages").value().print(), "(99)");
     EXPECT_EQ(cluster.read("SELECT cents FROM hr.ranking").value().print(), "(99)");
+    for (const auto* table : {"indexes", "types", "functions"}) {
+        const auto count = fmt::format("SELECT count(*) FROM system_schema.{} WHERE keyspace_name = 'hr'", table);
+        EXPECT_EQ(cluster.read(count).value().print(), "(1)") << table;
+    }
 }
 
 void create_own_objects(World& world) {
@@ -155,9 +159,9 @@ TEST(OwnLogin, ReachesOnlyItsPartOfASharedKeyspace) {
         auto& target = world.site(Side::target);
         const auto proxy = world.deployment.contact_points().front();
         target.execute("CREATE TYPE shop.grade (n int)");
+        retire_the_source(scenario);
         target.execute(
             "CREATE FUNCTION shop.bonus (a int) CALLED ON NULL INPUT RETURNS int LANGUAGE java AS 'return a;'");
-        retire_the_source(scenario);
         for (const auto* text :
              {"CREATE TYPE shop.tag (n int)", "CREATE TABLE shop.mine (id int PRIMARY KEY, grade int)"})
             EXPECT_EQ(seen_at(proxy, {text}), "") << text;
