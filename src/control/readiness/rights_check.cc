@@ -9,6 +9,7 @@
 #include <fmt/format.h>
 
 #include "base/inject.h"
+#include "control/model/target_objects.h"
 #include "control/readiness/verdict.h"
 #include "control/roles/role_plan.h"
 #include "control/store/book.h"
@@ -29,6 +30,17 @@ constexpr Nanos kAttemptValidity = Seconds(600);
 constexpr Nanos kDifferenceValidity = Seconds(60);
 /// The id under which the password of a new cluster is tried.
 constexpr std::uint64_t kFactoryLogin = 0;
+
+/// Whether the target's table has nothing but its name in common with the source's.
+bool is_namesake_table(const Book& book, const TableName& name, const Schemas& schemas) {
+    const auto* ours = table_on(Side::source, schemas, name);
+    const auto* there = table_on(Side::target, schemas, name);
+    if (!ours || !there || book.service.target_objects.contains(object_key(*there))) return false;
+    if (cql::differences(*ours, there).empty() && cql::differences(*there, ours).empty()) return false;
+    return std::ranges::none_of(book.all() | std::views::values, [&](const Migration& migration) {
+        return has_ever_begun(migration) && migration.scope.covers_table(name.first, name.second);
+    });
+}
 
 }  // namespace
 
@@ -134,7 +146,13 @@ bool RightsCheck::is_stated_own(const std::string& role) const {
 
 OwnPart RightsCheck::own_data() const {
     OwnPart ours;
-    if (book_) ours.add_data(book_->tables(), {schema(Side::source), schema(Side::target)}, hides_keyspaces_);
+    if (!book_) return ours;
+    const Schemas schemas{schema(Side::source), schema(Side::target)};
+    auto records = book_->tables();
+    for (auto& [name, record] : records) {
+        if (is_namesake_table(*book_, name, schemas)) record.origin = TableRecord::Origin::foreign;
+    }
+    ours.add_data(records, schemas, hides_keyspaces_);
     return ours;
 }
 

@@ -100,8 +100,13 @@ TEST(ForeignRoles, NoStatementOfAClientReachesOne) {
 TEST(ForeignRoles, ACopiedGrantEndsWithOurTables) {
     Scenario::play({"logins"}, [](Scenario& scenario) {
         auto& world = scenario.world();
+        world.site(Side::target).execute("CREATE TABLE shop.staff (id int PRIMARY KEY, wage int)");
+        world.site(Side::source).execute("CREATE TABLE shop.staff (name text PRIMARY KEY)");
         add_payroll(world);
         succeed(world, {"roles", "copy"});
+        EXPECT_FALSE(world.site(Side::target).cluster().allows(kWriter, Right::select, "shop", "staff"));
+        world.site(Side::source).execute("DROP TABLE shop.staff");
+        std::this_thread::sleep_for(Seconds(5));
         for (const auto& user : {kAdmin, kWriter, kReader}) expect_no_access_to_payroll(world, user);
         EXPECT_TRUE(world.site(Side::target).cluster().allows(kWriter, Right::modify, "shop", "orders"));
         for (const auto* side : {"target", "source"}) succeed(world, {"roles", "diff", "--to", side});
@@ -129,7 +134,8 @@ TEST(ForeignRoles, AMirroredGrantEndsWithOurTablesAndSoDoesItsRevoke) {
             add_payroll(world);
             send({"CREATE ROLE analyst WITH LOGIN = true AND PASSWORD = 'secret'",
                   "GRANT ALL PERMISSIONS ON ALL KEYSPACES TO analyst", "GRANT SELECT ON KEYSPACE shop TO analyst",
-                  "GRANT admin TO analyst", "GRANT app TO analyst", "ALTER ROLE analyst WITH SUPERUSER = true"});
+                  "GRANT " + kAdmin + " TO analyst", "GRANT app TO analyst",
+                  "ALTER ROLE analyst WITH SUPERUSER = true"});
             expect_no_access_to_payroll(world, "analyst");
             EXPECT_TRUE(may(Right::modify));
             send({"REVOKE ALL PERMISSIONS ON ALL KEYSPACES FROM analyst"});
