@@ -150,6 +150,10 @@ listen: 10.0.0.1:9042
 # Allowed: at least 64KiB, at most 256MiB
 #max-frame: 16MiB
 
+# Links that may lack the TLS or the client certificate of the link to the source: applications, target,
+# proxies, etcd, admin. Otherwise Penumbra refuses to start.
+#accept-weaker-links: []
+
 # --- TLS to the applications ---
 
 # PEM file of Penumbra's certificate and its chain. If set, --listen accepts only TLS.
