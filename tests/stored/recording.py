@@ -182,9 +182,12 @@ class Site:
         return self.ask("GET", path)
 
     def start(self) -> None:
-        with ThreadPoolExecutor() as pool:
-            list(pool.map(lambda proxy: proxy.start(60), self.proxies))
-        eventually(lambda: self.proxies[0].http("GET", "/v1/migrations")[0] == 200, "the API has the state", 60)
+        """The first proxy leads, as it did in the recording, because the API lists only the leader's undo log."""
+        first, *others = self.proxies
+        first.start(60)
+        eventually(lambda: first.http("GET", "/v1/migrations")[0] == 200, "the API has the state", 60)
+        for proxy in others:
+            proxy.start(60)
 
     def logs(self) -> str:
         return "\n".join(f"--- {proxy.log}\n{proxy.log_tail()}" for proxy in self.proxies)
