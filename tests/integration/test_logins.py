@@ -370,10 +370,15 @@ def test_logins_with_one_cluster(tmp_path, guarded, logins, lost) -> None:
 def test_a_client_without_a_login_reaches_only_what_was_moved(penumbra, guarded, source, connect, keyspace) -> None:
     """The source asks for no password. The keyspace `logins` of the target is another team's."""
     theirs = connect(guarded[1], auth_provider=SUPERUSER)
-    connect(source).execute(f"CREATE TABLE {keyspace}.notes (k int PRIMARY KEY)", timeout=60)
+    tenants.create_tables(
+        (connect(source), theirs),
+        f"CREATE KEYSPACE {keyspace} WITH replication = {{'class': 'SimpleStrategy', 'replication_factor': 1}}",
+        f"CREATE TABLE {keyspace}.notes (k int PRIMARY KEY)",
+    )
     process = penumbra(*FLAGS[4:], target=guarded[1])
     try:
-        process.cli("run", "moved", "--create", "--prepare", "--table", f"{keyspace}.*")
+        process.cli("migration", "create", "moved", "--table", f"{keyspace}.*")
+        process.cli("run", "moved")
         process.cli("complete", "moved")
         theirs.execute(f"CREATE TABLE {keyspace}.wages (k int PRIMARY KEY)", timeout=60)
         app = connect(process)
