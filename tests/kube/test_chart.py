@@ -202,3 +202,12 @@ def test_openshift_assigns_the_ids() -> None:
     done = run("helm", "template", CHART, "--kube-version", VERSION, "--api-versions", "security.openshift.io/v1",
                "--values", "-", text=json.dumps(VALUES))
     assert "runAsNonRoot" in done.stdout and not re.search("runAsUser|runAsGroup|fsGroup:", done.stdout)
+
+
+@pytest.mark.parametrize("links", ["target,admin", ["target", "admin"]])
+def test_the_check_of_an_upgrade_keeps_the_accepted_links(links: str | list[str]) -> None:
+    """Its script adds to this list while the pods' certificate does not exist yet."""
+    done = run("helm", "template", "penumbra", CHART, "--kube-version", VERSION, "--show-only", "templates/check.yaml",
+               "--values", "-", text=json.dumps({**VALUES, "settings": {"accept-weaker-links": links}}))
+    (container,) = yaml.safe_load(done.stdout)["spec"]["template"]["spec"]["containers"]
+    assert {"name": "WEAKER_LINKS", "value": "target,admin"} in container["env"]

@@ -8,8 +8,8 @@ namespace penumbra::proxy {
 namespace {
 
 TEST(PasswordHash, ComparesWithTheHashesOfCassandraAndScylla) {
-    // These are published test vectors of bcrypt and SHA-crypt.
-    const std::string bcrypt = "$2a$05$CCCCCCCCCCCCCCCCCCCCC.E5YPO9kmyuRGyh0XouQYb4YMJKvyoeW";
+    // Cassandra uses bcrypt, and ScyllaDB SHA-crypt.
+    const std::string bcrypt = "$2a$05$CCCCCCCCCCCCCCCCCCCCC.E5YPO9kmyuRGyh0XouQYb4YMJKvyOeW";
     const std::string sha512 =
         "$6$saltstring$svn8UoSVapNtMuq1ukKS4tPQd8iKwSMHWjl/O817G3uBnIFNjnQJuesI68u4OTLiBFdcbYEdFCoEOfaS35inz1";
     EXPECT_EQ(has_password(*cluster::plain_login({"app", "U*U"}), bcrypt), true);
