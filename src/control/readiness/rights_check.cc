@@ -149,8 +149,8 @@ OwnPart RightsCheck::own_data() const {
     if (!book_) return ours;
     const Schemas schemas{schema(Side::source), schema(Side::target)};
     auto records = book_->tables();
-    for (auto& [name, record] : records) {
-        if (is_namesake_table(*book_, name, schemas)) record.origin = TableRecord::Origin::foreign;
+    for (const auto& name : user_tables(schemas)) {
+        if (is_namesake_table(*book_, name, schemas)) records[name].origin = TableRecord::Origin::foreign;
     }
     ours.add_data(records, schemas, hides_keyspaces_);
     return ours;
