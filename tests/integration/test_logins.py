@@ -262,10 +262,6 @@ def test_the_grants_that_check_names_are_enough_for_a_move(penumbra, guarded, co
             f"CREATE KEYSPACE {user} WITH replication = {{'class': 'NetworkTopologyStrategy', 'replication_factor': 1}}",
             f"CREATE TABLE {user}.locks (system_domain_id uuid, k int, PRIMARY KEY (system_domain_id, k))",
             f"INSERT INTO {user}.locks (system_domain_id, k) VALUES ({tenant}, 1)",
-            "CREATE ROLE nightly WITH PASSWORD = 'n' AND LOGIN = true",
-            f"GRANT SELECT ON {user}.locks TO nightly",
-            f"GRANT EXECUTE ON ALL FUNCTIONS IN KEYSPACE {user} TO nightly",
-            "GRANT reader TO nightly",
         ):
             admins["source"].execute(statement, timeout=60)
         process = penumbra("--source-user", user, "--source-password", "e", "--target-user", user,
@@ -308,6 +304,13 @@ def test_the_grants_that_check_names_are_enough_for_a_move(penumbra, guarded, co
         for command in ("run", "verify", "reverse", "run", "complete"):
             process.cli(command, "acme")
         assert [row.k for row in admins["target"].execute(f"SELECT k FROM {user}.locks")] == [1]
+        for statement in (
+            "CREATE ROLE nightly WITH PASSWORD = 'n' AND LOGIN = true",
+            f"GRANT SELECT ON {user}.locks TO nightly",
+            f"GRANT EXECUTE ON ALL FUNCTIONS IN KEYSPACE {user} TO nightly",
+            "GRANT reader TO nightly",
+        ):
+            admins["source"].execute(statement, timeout=60)
         nightly = connect(process, auth_provider=as_user("nightly", "n"))
         nightly.execute(f"SELECT k FROM {user}.locks WHERE system_domain_id = {uuid.uuid4()}")
         nightly.cluster.shutdown()
