@@ -7,7 +7,8 @@ neither defines for itself (in an unnamed namespace, as static or by #define) a 
 import re
 from pathlib import Path
 
-LARGEST = 400_000  # bytes of sources in a group: one group must not keep one core busy when the others are done
+LARGEST = 500_000  # bytes of sources in a group: one group must not keep one core busy when the others are done
+GRAIN = 4096  # Sizes are rounded up to this, so that a small edit moves no file to another group.
 
 COMMENT_OR_TEXT = re.compile(r"""//[^\n]*|/\*.*?\*/|\bR"(\w*)\(.*?\)\1"|'\\?"'|"(?:\\.|[^"\\\n])*\"""", re.DOTALL)
 WORD = re.compile(r"[A-Za-z_]\w*")
@@ -57,7 +58,7 @@ def unity_groups(files: list[Path]) -> list[list[Path]]:
         # `}  // namespace` ends an unnamed namespace: the slashes have to survive.
         text = COMMENT_OR_TEXT.sub(lambda found: "//" if found[0].startswith("//") else " ", source)
         own = own_names(RARELY_CLASHES.sub("", text))
-        facts = own, set(WORD.findall(QUALIFIED.sub(" ", text))), len(source)
+        facts = own, set(WORD.findall(QUALIFIED.sub(" ", text))), (len(source) // GRAIN + 1) * GRAIN
         group = next((group for group in groups if group.takes(*facts)), None)
         if group is None:
             group = Group()
