@@ -230,10 +230,17 @@ std::vector<NewRight> new_passwords(const RoleCatalog& current, const RoleCatalo
     }
     if (!next.is_complete || !current.is_complete) return found;
     for (const auto& [user, role] : next.roles) {
-        // new_rights() names a login that the current primary lacks. The proxy refuses that of Penumbra's own user.
-        if (!role.can_login || role.hash.empty() || !current.can_log_in(user) || user == change.own_user) continue;
+        // The proxy refuses the login of Penumbra's own user.
+        if (!role.can_login || role.hash.empty() || user == change.own_user) continue;
         if (change.accepted.contains(user) || std::ranges::contains(change.names | std::views::values, user)) continue;
-        if (change.names.contains(user)) {
+        if (!current.can_log_in(user)) {
+            // The proxy admits this login already if the next primary checks the passwords.
+            if (change.is_login_cluster) continue;
+            found.push_back({user, "",
+                             fmt::format("{0} can log in only on the {1}, and then could through the proxy (run `ALTER "
+                                         "ROLE {2} WITH LOGIN = false` there, or list {0} in accept-new-rights)",
+                                         user, there, cql::identifier(user))});
+        } else if (change.names.contains(user)) {
             // Our user has another name there, so this role is somebody else's.
             std::vector<NewRight> rights;
             UserComparison(current, next, change, "", user).add_new_rights(rights);

@@ -36,7 +36,7 @@ struct PrimaryChange {
 /// A catalog that is not complete decides only for the users that it has.
 std::vector<NewRight> new_rights(const RoleCatalog& current, const RoleCatalog& next, const PrimaryChange& change);
 
-/// The users that both clusters have, and whose password on the next primary is not known to be the current one's.
+/// The users whose password on the next primary is not known to work on the current one.
 std::vector<NewRight> new_passwords(const RoleCatalog& current, const RoleCatalog& next, const PrimaryChange& change,
                                     const std::function<bool(const std::string&)>& has_same_password);
 

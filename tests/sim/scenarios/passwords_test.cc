@@ -70,6 +70,16 @@ TEST(Passwords, TheFactoryPasswordIsReplacedOnlyOnATargetThatNobodyElseUses) {
     }
 }
 
+TEST(Passwords, ALoginThatOnlyTheTargetHasClosesTheGate) {
+    play_with_standby([](Scenario& scenario, World& world) {
+        world.site(Side::target).execute("CREATE ROLE payroll WITH LOGIN = true AND PASSWORD = 'theirs'");
+        EXPECT_THAT(next_failover_report(scenario),
+                    AllOf(HasSubstr("unknown"), HasSubstr("payroll can log in only on the target")));
+        world.site(Side::target).execute("ALTER ROLE payroll WITH LOGIN = false");
+        EXPECT_THAT(next_failover_report(scenario), Not(HasSubstr("users_ready")));
+    });
+}
+
 TEST(Passwords, OneThatWasSetThroughTheProxyStaysProvenAfterACrash) {
     for (const bool is_pending : {false, true}) {
         play_with_standby([is_pending](Scenario& scenario, World& world) {
