@@ -119,7 +119,8 @@ def test_the_stock_driver_and_then_penumbra_connect_with_a_bundle(penumbra, conn
         assert {str(session.execute("SELECT host_id FROM system.local", host=host).one().host_id)
                 for host in stock.metadata.all_hosts()} == host_ids
 
-    process = penumbra(*PATIENT, "--accept-weaker-links=applications,target", source=at(source, f"bundle:{gateway.bundle}"))
+    weaker = "--accept-weaker-links=applications,target"
+    process = penumbra(*PATIENT, weaker, source=at(source, f"bundle:{gateway.bundle}"))
     await_nodes(process, 3)
     assert_token_aware(connect(process), nodes)
     assert "--shadow-consistency" in advice(process)

@@ -9,8 +9,9 @@ from importlib.machinery import SourceFileLoader
 from pathlib import Path
 from typing import Any
 
-import yaml
 from programs import KUBERNETES_VERSION, program
+
+import yaml
 
 ROOT = Path(__file__).resolve().parents[2]
 CHART = ROOT / "deploy" / "helm" / "penumbra"

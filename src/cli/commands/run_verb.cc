@@ -485,11 +485,11 @@ class RolloutRun {
 
     Session& self_;
     const Command& command_;
-    bool is_trial_ = false;                ///< it only chooses, for prepare()
-    std::vector<std::string> names_;       ///< of existing migrations
-    std::vector<std::string> new_names_;   ///< that --create has checked
+    bool is_trial_ = false;                 ///< it only chooses, for prepare()
+    std::vector<std::string> names_;        ///< of existing migrations
+    std::vector<std::string> new_names_;    ///< that --create has checked
     std::vector<std::string> new_tenants_;  ///< that --create gives a migration
-    std::vector<std::string> repurposed_;  ///< whose purpose differs from --purpose
+    std::vector<std::string> repurposed_;   ///< whose purpose differs from --purpose
     std::set<std::string> without_tenants_;
     std::map<std::string, std::string> standbys_;  ///< with their phases before the rollout
     json::value plan_;                             ///< the rollout as it was created, with its waves

@@ -14,7 +14,7 @@ namespace penumbra::cli {
 struct RehearsalPlace {
     std::string cql;  ///< HOST:PORT of the proxy
     std::string user, password;
-    std::string ca;  ///< a PEM file; with it the proxy is spoken to in TLS
+    std::string ca;                ///< a PEM file; with it the proxy is spoken to in TLS
     std::string certificate, key;  ///< PEM files, for a proxy that requires a client certificate
     std::string keyspace;
     std::string tenant_column;

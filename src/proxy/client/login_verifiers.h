@@ -74,7 +74,7 @@ class LoginVerifiers {
         cluster::LoginPtr checked = nullptr;  ///< saves the hashing for further connections
         bool is_confirmed = true;
         std::string fingerprint = {};  ///< of the role while it had this password; empty if that is not known
-        std::uint64_t turn = 0;  ///< when review() returned it last
+        std::uint64_t turn = 0;        ///< when review() returned it last
     };
     struct Arrival {
         cluster::LoginPtr login;
