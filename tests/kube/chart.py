@@ -9,9 +9,8 @@ from importlib.machinery import SourceFileLoader
 from pathlib import Path
 from typing import Any
 
-from programs import KUBERNETES_VERSION, program
-
 import yaml
+from programs import KUBERNETES_VERSION, program
 
 ROOT = Path(__file__).resolve().parents[2]
 CHART = ROOT / "deploy" / "helm" / "penumbra"

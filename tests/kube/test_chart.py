@@ -10,10 +10,9 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+import yaml
 from chart import CHART, EXAMPLES, ROOT, VERSION, manual_check, only, render, run, settings_of
 from support import binary
-
-import yaml
 
 VALUES: dict[str, Any] = {"source": {"address": "a:9042"}, "target": {"address": "b:9042"}}
 

@@ -12,11 +12,10 @@ import urllib.request
 from pathlib import Path
 from typing import Any
 
+import yaml
 from chart import ROOT, run
 from container import IMAGE_USER, Mount, run_container
 from support import PENUMBRA_ADDRESS, CassandraCluster, eventually
-
-import yaml
 
 COMPOSE = ROOT / "deploy" / "compose"
 

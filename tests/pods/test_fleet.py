@@ -6,14 +6,13 @@ import os
 from collections.abc import Callable
 from pathlib import Path
 
+import yaml
 from authority import Authority, trusting
 from images import RELEASED_TAG, REPOSITORY, ROOT, TAG
 from isolation import GUARDED_ETCD
 from node import spawn
 from shop import CHART, SMALL, UPGRADE, Application, Shop, guide
 from support import eventually
-
-import yaml
 
 EXAMPLE = f"--values {CHART}/examples/beside-both-operators.yaml --set image.repository={REPOSITORY}"
 FLEET = "--set etcd.address=etcd.shop:2379 --set replicas=3"
