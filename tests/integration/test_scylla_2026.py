@@ -286,7 +286,8 @@ def test_a_vector_index_moves_there_and_back(cassandra, target, keyspace, scylla
     process.stop()
 
     old.execute(f"DROP INDEX {keyspace}.near", timeout=60)
-    penumbra(source=shown, target=cassandra).cli("schema", "copy")
+    # This Penumbra did not create the table, which now differs from its source's.
+    penumbra(source=shown, target=cassandra).cli("schema", "copy", "--table", f"{keyspace}.a")
     assert index_options(old) == [("sai", "euclidean")]
 
 
