@@ -376,7 +376,9 @@ Task<std::string> takes_others_rows(const Surroundings* with, const Book* book, 
             "--exclude-table. If you have loaded them, give `penumbra run` the flag --preloaded",
             first_names(others.value(), kNamedTables)));
     }
-    co_return fmt::to_string(fmt::join(findings, ". Also, "));
+    if (findings.empty()) co_return std::string();
+    co_return fmt::format("{}. If an earlier attempt of yours has left them, start the migration with --force",
+                          fmt::join(findings, ". Also, "));
 }
 
 Task<Result<std::string>> removes_others_rows(const Surroundings* with, const Book* book,

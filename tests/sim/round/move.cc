@@ -88,6 +88,15 @@ ClosedGates closed_gates_of(World& world, Words change) {
     return closed;
 }
 
+/// A lost state knew that a cancelled migration has left rows on the target. The operator says so in its place.
+void vouch_for_left_rows(World& world, Words start) {
+    if (!world.has_lost_disk) return;
+    const auto closed = closed_gates_of(world, start);
+    if (closed.size() != 1 || !closed.begin()->second.contains("an earlier attempt of yours")) return;
+    start.insert(start.end(), {"--force", "--reason", "an earlier attempt has left the rows"});
+    world.command(start);
+}
+
 /// A closed gate must name the table, and the application must have done what the gate is about.
 std::string_view obstacle_of_guesses(World& world, const AppTable& table, const ClosedGates& closed) {
     const auto says = [&](const char* gate, std::string_view phrase) {
@@ -165,6 +174,8 @@ void finish_move(World& world, Checkers& checkers, const std::string& name) {
             return world.history.violate({"advice_ends_nowhere", text});
         }
         if (repeats == kRepeatsBeforeRemedies || count == kMostAdvice / 2) world.apply_remedies();
+        if (repeats == kRepeatsBeforeRemedies && migration.phase == routing::Phase::source_only)
+            vouch_for_left_rows(world, last_change);
         // At one row a second, a verify that rereads its busy rows would outlast all advice.
         if (repeats == 1 && migration.has_job) world.command({"job", "pace", name, "--rate", "1000"});
         if (repeats > 0) std::this_thread::sleep_for(Seconds(1 << (repeats - 1)));
