@@ -89,7 +89,7 @@ bool fits_nowhere(std::string_view text, int number) {
     const auto indent = indent_of(line);
     if (indent == std::string_view::npos) return false;
     bool is_next = true;
-    for (std::string_view before(text.data(), line.data()); !before.empty();) {
+    for (auto before = text.substr(0, static_cast<std::size_t>(line.data() - text.data())); !before.empty();) {
         before.remove_suffix(1);
         const auto above = before.substr(before.rfind('\n') + 1);
         before.remove_suffix(above.size());

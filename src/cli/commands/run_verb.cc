@@ -165,7 +165,7 @@ class RolloutRun {
     std::optional<Exit> prepare() {
         RolloutRun trial(self_);
         trial.is_trial_ = true;
-        if (const auto end = trial.choose_all()) return *end;
+        if (auto end = trial.choose_all()) return end;
         const json::object run{{"migrations", json::value_from(trial.names_)},
                                {"new_tenants", json::value_from(trial.new_tenants_)},
                                {"new_rest", trial.new_names_.size() > trial.new_tenants_.size()},

@@ -81,8 +81,8 @@ int main(int argc, char** argv) {
     const auto began = Clock::system().now();
     const auto opened = journal::Journal::open({.directory = args[0], .window = 65536}, Clock::system());
     journal::exit_on_error(opened);
-    if (args[1] == "fill") journal::fill(*opened.value(), std::stoull(args[2]), std::stoull(args[3]));
-    if (args[1] == "drain") journal::drain(*opened.value());
-    journal::report(args[1].c_str(), *opened.value(), began);
+    if (args[1] == "fill") journal::fill(**opened, std::stoull(args[2]), std::stoull(args[3]));
+    if (args[1] == "drain") journal::drain(**opened);
+    journal::report(args[1].c_str(), **opened, began);
     std::_Exit(0);
 }

@@ -41,5 +41,5 @@ int main(int argc, char** argv) {
         fmt::print(stderr, "sim_cluster: {}\n{}\n", options.error().what, kUsage);
         return 2;
     }
-    return sim::Cluster(std::move(options).value()).serve_all();
+    return sim::Cluster(*std::move(options)).serve_all();
 }
