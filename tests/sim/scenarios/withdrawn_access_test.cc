@@ -1,5 +1,6 @@
 // A password or a role that was withdrawn lets nobody in.
 
+#include <filesystem>
 #include <string>
 #include <thread>
 
@@ -151,6 +152,17 @@ TEST(WithdrawnAccess, CidrRulesThatCannotBeReadLetNobodyIn) {
         source.execute("REVOKE SELECT ON TABLE system_auth.cidr_permissions FROM penumbra");
         std::this_thread::sleep_for(Seconds(6));
         EXPECT_THAT(reads_of(scenario, kReader), Each("ok")) << "the settings show that it enforces no rules";
+    });
+}
+
+TEST(WithdrawnAccess, AFailedReadOfCidrRulesLocksNobodyOutOfAClusterThatEnforcesNone) {
+    Scenario::play({"logins", "open_target", "from_5_0"}, [](Scenario& scenario) {
+        stop_proxies(scenario);
+        const auto& proxy = scenario.deployment().proxies().front();
+        ASSERT_GT(std::filesystem::remove_all(Deployment::directory_of(proxy) + "/logins"), 0U);
+        scenario.world().site(Side::source).cluster().refuse_statements_with("system_auth.cidr_permissions");
+        scenario.deployment().start_all();
+        EXPECT_THAT(reads_of(scenario, kReader), Each("ok"));
     });
 }
 
