@@ -72,8 +72,7 @@ Task<http::Response> Api::handle(http::Request request, Identity caller) {
 
 MigrationAliases Api::aliases() const {
     MigrationAliases all;
-    for (const auto& migration : coordinator_.list())
-        all.emplace(migration.name, fmt::format("{}{}", kAliasPrefix, migration.id.value()));
+    for (const auto& migration : coordinator_.list()) all.emplace(migration.name, alias_of(migration.id));
     return all;
 }
 

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "admin/documents/aliases.h"
 #include "admin/documents/json.h"
 #include "admin/handlers/api.h"
 #include "base/plural.h"
@@ -105,6 +106,10 @@ Result<AtRiskSelection> parse_at_risk(const control::Coordinator& coordinator, c
         if (all == name.has_value()) return fail(Errc::invalid_argument, R"(give either "migration" or "all": true)");
     }
     if (!name) return selection;
+    // An alert suggests this command with the alias that Prometheus has seen.
+    for (const auto& one : coordinator.list()) {
+        if (*name == alias_of(one.id)) name = one.name;
+    }
     TRY(const auto migration, coordinator.find(*name));
     return AtRiskSelection{migration.id, migration.name, selection.after, selection.dry_run};
 }
