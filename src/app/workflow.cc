@@ -215,7 +215,8 @@ Task<Status> Workflow::start() {
     surroundings.readiness = readiness_.get();
     coordinator_ = std::make_unique<control::Coordinator>(std::move(options), std::move(surroundings));
     const auto& keyspace_map = context_.cluster(routing::Side::target).options().pool.keyspace_map;
-    readiness_->rights().attach(coordinator_->book(), keyspace_map && !keyspace_map->empty());
+    readiness_->rights().attach(coordinator_->book(), keyspace_map && !keyspace_map->empty(),
+                                [this] { return coordinator_->ownership().tables_with_others_rows(); });
     role_guard_.emplace(*readiness_, coordinator_->book(), context_.options.request_timeout / 2);
     replay_link_.emplace(*coordinator_, with_.clocks, fleet_, *context_.owed_schema,
                          std::bind_front(&Workflow::open_session, this));

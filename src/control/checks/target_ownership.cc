@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <ranges>
 #include <utility>
 
 #include <fmt/format.h>
@@ -18,6 +19,8 @@ namespace {
 
 using DdlObject = cql::SchemaStatement::Object;
 using DdlVerb = cql::SchemaStatement::Verb;
+
+constexpr std::size_t kTablesReadAtOnce = 16;
 
 /// The table that has the index or view of this name. A table holds its own name. Empty if the name is free.
 std::string holder_of(const cql::Schema& schema, DdlObject kind, const std::string& keyspace, std::string_view name) {
@@ -57,6 +60,7 @@ class TargetOwnership::Inquiry {
           stated_(std::move(stated)) {}
 
     Task<Result<std::string>> about(const cql::Statement* statement, std::string keyspace);
+    Task<Result<std::set<TableName>>> with_others_rows();
 
   private:
     /// A change that only adds does no harm to the tenants that others have moved into a table of Penumbra.
@@ -159,6 +163,27 @@ Task<Result<std::string>> TargetOwnership::Inquiry::about(const cql::Statement* 
     co_return co_await about_table(table, harm);
 }
 
+Task<Result<std::set<TableName>>> TargetOwnership::Inquiry::with_others_rows() {
+    auto tables = target_ ? target_->tables() : std::vector<const cql::Table*>();
+    std::erase_if(tables, [this](const cql::Table* table) {
+        return !routing::is_application_table(*target_, *table) || is_claimed(*table) || !is_twin(*table) ||
+               is_taken(*table);
+    });
+    if (!tables.empty() && !owner_.surroundings_.target.is_up())
+        co_return fail(Errc::unavailable, "the target is not reachable");
+    std::set<TableName> names;
+    for (const auto part : tables | std::views::chunk(kTablesReadAtOnce)) {
+        std::vector<Task<Result<bool>>> looks;
+        for (const auto* table : part) looks.push_back(has_rows_from_elsewhere(table));
+        const auto answers = co_await when_all(std::move(looks));
+        // Rows that cannot be read may be anybody's.
+        for (const auto [table, answer] : std::views::zip(part, answers)) {
+            if (answer.value_or(true)) names.emplace(table->keyspace, table->name);
+        }
+    }
+    co_return names;
+}
+
 Task<Result<std::string>> TargetOwnership::Inquiry::about_table(const cql::Table* table, Harm harm) {
     const auto* record = record_for(*table);
     if ((record != nullptr && record->origin != TableRecord::Origin::own) || !(is_claimed(*table) || is_twin(*table))) {
@@ -224,7 +249,6 @@ Task<Result<std::string>> TargetOwnership::Inquiry::about_creation(std::string k
 }
 
 Task<Result<std::string>> TargetOwnership::Inquiry::other_installation(std::string keyspace, Tenants tenants) {
-    constexpr std::size_t kAtOnce = 16;
     const std::pair question(keyspace, tenants);
     if (const auto known = installations_.find(question); known != installations_.end()) co_return known->second;
     auto tables = tables_in_keyspace(keyspace);
@@ -232,9 +256,9 @@ Task<Result<std::string>> TargetOwnership::Inquiry::other_installation(std::stri
         return is_claimed(*table) || !is_twin(*table) || is_taken_whole(*table);
     });
     std::string why;
-    for (std::size_t begin = 0; begin < tables.size() && why.empty(); begin += kAtOnce) {
+    for (std::size_t begin = 0; begin < tables.size() && why.empty(); begin += kTablesReadAtOnce) {
         std::vector<Task<Result<std::string>>> looks;
-        for (auto at = begin; at < std::min(tables.size(), begin + kAtOnce); ++at)
+        for (auto at = begin; at < std::min(tables.size(), begin + kTablesReadAtOnce); ++at)
             looks.push_back(obstacle_in(tables[at], tenants));
         const auto answers = co_await when_all(std::move(looks));
         for (const auto& answer : answers) {
@@ -351,6 +375,12 @@ Task<Result<std::vector<std::string>>> TargetOwnership::objections(schema::Targe
         found.push_back(std::move(why).value());
     }
     co_return found;
+}
+
+Task<Result<std::set<TableName>>> TargetOwnership::tables_with_others_rows() {
+    observe();
+    Inquiry inquiry(*this, {});
+    co_return co_await inquiry.with_others_rows();
 }
 
 void TargetOwnership::note_created(const schema::TargetChanges& changes, const cql::SchemaPtr& before) {

@@ -29,6 +29,8 @@ class TargetOwnership {
     /// For each statement, why it must not run on the target, with the way out. The text is empty if it may.
     /// The caller stores the ServiceRecord after this call and the next.
     Task<Result<std::vector<std::string>>> objections(schema::TargetChanges changes);
+    /// The target's tables that have one of the source's names and other people's rows, and are not Penumbra's yet.
+    Task<Result<std::set<TableName>>> tables_with_others_rows();
     /// Notes what the statements have created on the target, whose schema was `before`.
     void note_created(const schema::TargetChanges& changes, const cql::SchemaPtr& before);
 

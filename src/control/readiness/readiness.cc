@@ -30,7 +30,7 @@ Task<GateResult> Readiness::judge_new_rights(routing::Side next_primary, std::se
 RoleCopy::Knowledge Readiness::role_knowledge(Nanos timeout) {
     const auto refresh = [this, timeout] {
         forget_answers();
-        return rights_.read_both(Deadline::in(Shard::here().clock(), timeout));
+        return rights_.read_for_copy(timeout);
     };
     return {&rights_.ledger(), refresh, [this](const auto& source, const auto& target, const auto& adopted) {
                 return rights_.own_part(source, target, adopted);

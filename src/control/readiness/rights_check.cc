@@ -32,11 +32,13 @@ constexpr Nanos kDifferenceValidity = Seconds(60);
 constexpr std::uint64_t kFactoryLogin = 0;
 
 /// Whether the target's table has nothing but its name in common with the source's.
-bool is_namesake_table(const Book& book, const TableName& name, const Schemas& schemas) {
+bool is_namesake_table(const Book& book, const TableName& name, const Schemas& schemas, bool has_others_rows) {
     const auto* ours = table_on(Side::source, schemas, name);
     const auto* there = table_on(Side::target, schemas, name);
-    if (!ours || !there || book.service.target_objects.contains(object_key(*there))) return false;
-    if (cql::differences(*ours, there).empty() && cql::differences(*there, ours).empty()) return false;
+    if (!ours || !there || is_own_object(book.service, object_key(*there))) return false;
+    const bool is_alike = book.service.target_objects.contains(object_key(*there)) ||
+                          (cql::differences(*ours, there).empty() && cql::differences(*there, ours).empty());
+    if (is_alike && !has_others_rows) return false;
     return std::ranges::none_of(book.all() | std::views::values, [&](const Migration& migration) {
         return has_ever_begun(migration) && migration.scope.covers_table(name.first, name.second);
     });
@@ -49,8 +51,9 @@ void RightsCheck::configure(Side login_side, cluster::AcceptedUsers accepted) {
     accepted_ = std::move(accepted);
 }
 
-void RightsCheck::attach(Book& book, bool hides_keyspaces) {
+void RightsCheck::attach(Book& book, bool hides_keyspaces, OthersRowsReader read_others_rows) {
     book_ = &book;
+    read_others_rows_ = std::move(read_others_rows);
     hides_keyspaces_ = hides_keyspaces;
     ledger_.keep_in(book);
 }
@@ -104,6 +107,16 @@ Task<Status> RightsCheck::read_both(Deadline by) {
     co_return ok();
 }
 
+Task<Status> RightsCheck::find_others_rows() {
+    AWAIT_VALUE(with_others_rows_, read_others_rows_());
+    co_return ok();
+}
+
+Task<Status> RightsCheck::read_for_copy(Nanos timeout) {
+    AWAIT_OK(find_others_rows());
+    co_return co_await read_both(Deadline::in(Shard::here().clock(), timeout));
+}
+
 std::optional<bool> RightsCheck::accepts(Side side, std::uint64_t login) const {
     const auto attempt = known(side).attempts.find(login);
     if (attempt == known(side).attempts.end() || attempt->second.hash != hash_of(side, attempt->second.user))
@@ -150,7 +163,8 @@ OwnPart RightsCheck::own_data() const {
     const Schemas schemas{schema(Side::source), schema(Side::target)};
     auto records = book_->tables();
     for (const auto& name : user_tables(schemas)) {
-        if (is_namesake_table(*book_, name, schemas)) records[name].origin = TableRecord::Origin::foreign;
+        if (is_namesake_table(*book_, name, schemas, with_others_rows_.contains(name)))
+            records[name].origin = TableRecord::Origin::foreign;
     }
     ours.add_data(records, schemas, hides_keyspaces_);
     return ours;

@@ -2,6 +2,7 @@
 
 #include <array>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
 #include <set>
@@ -36,8 +37,10 @@ class RightsCheck {
 
     /// `login_side` is the primary of the setting `phase`.
     void configure(routing::Side login_side, cluster::AcceptedUsers accepted);
+    /// Finds the target's tables that have our names and other people's rows.
+    using OthersRowsReader = std::function<Task<Result<std::set<TableName>>>()>;
     /// The store gets the ledger, and says which tables are ours. `hides_keyspaces` is true with map-keyspace.
-    void attach(Book& book, bool hides_keyspaces);
+    void attach(Book& book, bool hides_keyspaces, OthersRowsReader read_others_rows);
     /// False if the cluster that would check the clients' passwords is known to ask for none.
     bool has_logins() const { return !known(login_side_).roles || known(login_side_).roles->checks_passwords; }
     cql::SchemaPtr schema(routing::Side side) const { return probes_[static_cast<std::size_t>(side)]->schema(); }
@@ -46,6 +49,10 @@ class RightsCheck {
     Task<Status> read(routing::Side side, Deadline by);
     /// Reads both clusters and learns from them, unless the clients have no logins.
     Task<Status> read_both(Deadline by);
+    /// Call it before a grant goes to the target. own_data() then leaves out the tables with other people's rows.
+    Task<Status> find_others_rows();
+    /// Both of these. `timeout` bounds the read of the roles.
+    Task<Status> read_for_copy(Nanos timeout);
     /// Stores what the last reads show. The ledger must be loaded.
     Task<void> learn();
     /// Nothing until both clusters have been read.
@@ -114,6 +121,8 @@ class RightsCheck {
     std::array<Known, 2> known_;
     const Book* book_ = nullptr;
     bool hides_keyspaces_ = false;
+    OthersRowsReader read_others_rows_;
+    std::set<TableName> with_others_rows_;
     RoleLedger ledger_;
     std::map<std::string, LoginProof> login_proofs_;     ///< by user
     std::map<std::string, SteadyTime> password_set_at_;  ///< by note_password()

@@ -129,6 +129,7 @@ Task<Result<std::vector<std::string>>> RoleGuard::admit(std::string text) {
     const auto statement = RoleStatement::parse(text);
     std::vector<std::string> texts(1, text);
     AWAIT_OK(rights_.ledger().load());
+    if (statement.verb == Verb::grant || statement.makes_superuser) AWAIT_OK(rights_.find_others_rows());
     if (is_plainly_ours(statement)) co_return texts;
 
     AWAIT_OK(read(Side::target));

@@ -108,6 +108,10 @@ std::vector<std::string> OwnPart::confine(std::string_view permission, const std
     if (!keyspace.empty()) {
         if (routing::is_system_keyspace(keyspace) || foreign_keyspaces.contains(keyspace)) return {};
         if (!mixed_keyspaces.contains(keyspace)) return {resource};
+        if (const auto table = resource_name(resource, "<table ")) {
+            const TableName name(keyspace, table->substr(keyspace.size() + 1));
+            return tables.contains(name) ? std::vector{resource} : std::vector<std::string>();
+        }
     }
     std::vector<std::string> parts;
     const auto add = [&](std::string part) {

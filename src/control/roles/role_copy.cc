@@ -95,7 +95,27 @@ Task<Result<RolePlan>> RoleCopy::prepare(const Request* request) const {
     co_return plan;
 }
 
+Task<Result<RoleReport>> RoleCopy::adopt_without_source(const Request* request) const {
+    AWAIT_VALUE(const auto target, read(routing::Side::target));
+    AWAIT_OK(known_.ledger->load());
+    std::vector<std::string> roles;
+    for (const auto& role : target.roles | std::views::keys) {
+        if (request->adopted.contains(role)) roles.push_back(role);
+    }
+    if (roles.empty()) co_return fail(Errc::invalid_argument, "the target has no such role to adopt");
+    if (!request->dry_run) {
+        for (const auto& role : roles) claim(role);
+        co_await known_.ledger->save();
+    }
+    RoleReport report;
+    report.notes.push_back(fmt::format("the source is not reachable, so nothing is copied; {}: {}",
+                                       request->dry_run ? "to adopt" : "adopted", first_names(roles, 10)));
+    co_return report;
+}
+
 Task<Result<RoleReport>> RoleCopy::run(Request request) const {
+    const bool has_source = clusters_[static_cast<std::size_t>(routing::Side::source)]->is_connected();
+    if (!has_source && !request.adopted.patterns.empty()) co_return co_await adopt_without_source(&request);
     RoleReport report;
     for (const auto* cluster : clusters_) {
         if (!cluster->is_connected())
@@ -129,6 +149,11 @@ Task<Result<RoleReport>> RoleCopy::run(Request request) const {
             co_return fail(done.error().in(step.shown));
         }
         report.steps.push_back({step.shown, done ? std::string() : done.error().what});
+    }
+    // The operator cannot do this yet, so it must not stop `run --prepare` before the role exists.
+    if (request.dry_run && !request.is_diff) {
+        std::erase_if(plan.manual, [&plan](const std::string& line) { return plan.after_creation.contains(line); });
+        plan.notes.append_range(plan.after_creation);
     }
     for (auto& line : plan.manual) {
         if (const auto at = line.find("REVOKE "); at != std::string::npos)

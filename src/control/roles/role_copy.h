@@ -62,6 +62,7 @@ class RoleCopy {
   private:
     Task<Result<RoleCatalog>> read(routing::Side side) const;
     Task<Result<RolePlan>> prepare(const Request* request) const;
+    Task<Result<RoleReport>> adopt_without_source(const Request* request) const;
     void claim(const std::string& role) const;
 
     std::array<cluster::Cluster*, 2> clusters_;

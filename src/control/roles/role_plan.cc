@@ -18,8 +18,18 @@ using RoleGrant = std::pair<std::string, std::string>;
 constexpr const char* kRoleExists = "role";
 
 bool has_wider_grant(const std::set<RoleGrant>& grants, const RoleGrant& grant) {
-    return std::ranges::any_of(
-        grants, [&](const RoleGrant& one) { return one.first == grant.first && is_part_of(grant.second, one.second); });
+    const auto& [permission, resource] = grant;
+    const auto in = keyspace_of_resource(resource);
+    const std::vector<std::string> candidates{resource,
+                                              "<all keyspaces>",
+                                              "<all roles>",
+                                              "<all functions>",
+                                              "<keyspace " + in + ">",
+                                              "<all tables in " + in + ">",
+                                              "<all functions in " + in + ">"};
+    return std::ranges::any_of(candidates, [&](const std::string& wider) {
+        return is_part_of(resource, wider) && grants.contains({permission, wider});
+    });
 }
 
 class RolePlanner {
@@ -217,7 +227,10 @@ class RolePlanner {
             add_step(create);
         }
         plan_.steps.back().creates = name;
-        if (!obstacle.empty()) plan_.manual.push_back(password_request(name, obstacle));
+        if (!obstacle.empty()) {
+            plan_.manual.push_back(password_request(name, obstacle));
+            plan_.after_creation.insert(plan_.manual.back());
+        }
         if (role.is_superuser && is_narrowed()) note_narrowing(name, "the rights of a superuser");
         return true;
     }

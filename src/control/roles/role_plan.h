@@ -26,8 +26,9 @@ struct RoleStep {
 };
 
 struct RolePlan {
-    std::vector<RoleStep> steps;      ///< roles first, then memberships and grants
-    std::vector<std::string> manual;  ///< differences that a copy leaves to the operator
+    std::vector<RoleStep> steps;           ///< roles first, then memberships and grants
+    std::vector<std::string> manual;       ///< differences that a copy leaves to the operator
+    std::set<std::string> after_creation;  ///< those of them that require a role of `steps`
     std::vector<std::string> notes;
     std::vector<std::string> namesakes;                ///< the target's foreign roles that have the name of one to copy
     std::map<std::string, std::set<std::string>> had;  ///< the destination's RoleRecord::had from now on

@@ -116,6 +116,46 @@ TEST(ForeignRoles, ACopiedGrantEndsWithOurTables) {
     });
 }
 
+TEST(ForeignRoles, NoGrantReachesAnEqualTableWithOtherPeoplesRows) {
+    for (const bool is_copied : {false, true}) {
+        Scenario::play({"logins"}, [is_copied](Scenario& scenario) {
+            auto& world = scenario.world();
+            auto& target = world.site(Side::target);
+            succeed(world, {"roles", "copy"});
+            EXPECT_EQ(outcome_for(world, kAdmin, "CREATE ROLE analyst WITH LOGIN = true AND PASSWORD = 'x'"), "ok");
+            for (const auto side : routing::kSides)
+                world.site(side).execute("CREATE TABLE shop.staff (id int PRIMARY KEY, wage int)");
+            target.execute("INSERT INTO shop.staff (id, wage) VALUES (1, 9900)");
+            std::this_thread::sleep_for(Seconds(5));
+            const auto* const grant = "GRANT SELECT ON KEYSPACE shop TO analyst";
+            if (is_copied) {
+                world.site(Side::source).execute(grant);
+                succeed(world, {"roles", "copy"});
+            } else {
+                EXPECT_EQ(outcome_for(world, kAdmin, grant), "ok");
+            }
+            EXPECT_TRUE(target.cluster().allows("analyst", Right::select, "shop", "orders"));
+            EXPECT_FALSE(target.cluster().allows("analyst", Right::select, "shop", "staff"));
+        });
+    }
+}
+
+TEST(ForeignRoles, OneCanBeAdoptedAfterTheSourceIsLost) {
+    Scenario::play({"logins"}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        succeed(world, {"roles", "copy"});
+        scenario.begin("acme", Phase::target_primary);
+        world.site(Side::target).execute("CREATE ROLE billing WITH LOGIN = true AND PASSWORD = 'old'");
+        scenario.set_links(Side::source, network::cut);
+        std::this_thread::sleep_for(Seconds(30));
+        const auto* const rotation = "ALTER ROLE billing WITH PASSWORD = 'new'";
+        EXPECT_THAT(outcome_for(world, kAdmin, rotation), HasSubstr("--adopt billing"));
+        succeed(world, {"roles", "copy", "--adopt", "billing"});
+        EXPECT_EQ(outcome_for(world, kAdmin, rotation), "ok");
+        EXPECT_TRUE(world.site(Side::target).cluster().accepts_login("billing", "new"));
+    });
+}
+
 TEST(ForeignRoles, AMirroredGrantEndsWithOurTablesAndSoDoesItsRevoke) {
     for (const bool is_pending : {false, true}) {
         Scenario::play({"logins"}, [is_pending](Scenario& scenario) {

@@ -26,8 +26,8 @@ const Words kPreparedRun{"run", "--all", "--create", "--prepare"};
 Words product() {
     return {kReadings,
             "CREATE INDEX by_n ON app.readings (n)",
-            "CREATE MATERIALIZED VIEW app.sorted AS SELECT * FROM app.readings WHERE n IS NOT NULL AND id IS NOT NULL "
-            "PRIMARY KEY (n, id)",
+            ("CREATE MATERIALIZED VIEW app.sorted AS SELECT * FROM app.readings WHERE n IS NOT NULL AND id IS NOT NULL "
+             "PRIMARY KEY (n, id)"),
             "CREATE TYPE app.spot (x int)",
             "CREATE TYPE app.spare (x int)",
             "CREATE TABLE app.places (id int PRIMARY KEY, spot frozen<spot>)",

@@ -41,8 +41,8 @@ void add_other_keyspaces(Site& site) {
              "CREATE FUNCTION hr.bonus (a int) CALLED ON NULL INPUT RETURNS int LANGUAGE java AS 'return a;'",
              "CREATE TABLE hr.wages (id int PRIMARY KEY, cents int)",
              "CREATE INDEX by_cents ON hr.wages (cents)",
-             "CREATE MATERIALIZED VIEW hr.ranking AS SELECT * FROM hr.wages WHERE cents IS NOT NULL AND id IS NOT NULL "
-             "PRIMARY KEY (cents, id)",
+             ("CREATE MATERIALIZED VIEW hr.ranking AS SELECT * FROM hr.wages WHERE cents IS NOT NULL AND id IS NOT "
+              "NULL PRIMARY KEY (cents, id)"),
              "INSERT INTO hr.wages (id, cents) VALUES (1, 99)",
          })
         site.execute(text);
