@@ -12,7 +12,6 @@ namespace penumbra::control {
 namespace {
 
 using etcd::testing::EtcdServer;
-using ::testing::AllOf;
 using ::testing::HasSubstr;
 using testing::TempDirectory;
 
