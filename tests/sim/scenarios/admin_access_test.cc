@@ -56,7 +56,7 @@ TEST(AdminAccess, AnotherLocalUserGetsOnlyProbesAndMetricsWithoutNames) {
         EXPECT_FALSE(metrics.contains("acme"));
         EXPECT_THAT(metrics, HasSubstr(R"({migration="id:1")"));
         EXPECT_THAT(get_as(kRootUser, proxy.host, 8080, "/v1/migrations/id:1").body, HasSubstr(R"("name":"acme")"));
-        EXPECT_TRUE(scenario.world().command({"at-risk", "list", "id:1"}).succeeded());
+        EXPECT_EQ(get_as(kRootUser, proxy.host, 8080, "/v1/at-risk?migration=id:1").status, 200U);
     });
 }
 
