@@ -189,6 +189,7 @@ def test_a_role_with_a_cidr_rule_is_refused_unless_accepted(penumbra, secured, c
     admin.execute("DROP ROLE office")
     restart(secured, cidr_authorizer=None)
     connect(penumbra(*mover, source=secured), auth_provider=READER)
+    connect(secured, auth_provider=SUPERUSER).execute("DROP ROLE mover")
 
 
 def test_a_target_with_passwords_and_no_authorizer_closes_the_gate(penumbra, secured, connect):
