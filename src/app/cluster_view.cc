@@ -1,9 +1,12 @@
 #include "app/cluster_view.h"
 
 #include <algorithm>
+#include <array>
 
 #include <fmt/format.h>
 
+#include "control/monitors/replica_doubts.h"
+#include "cql/protocol/error_message.h"
 #include "cql/protocol/requests.h"
 #include "cql/types/scalars.h"
 
@@ -23,16 +26,40 @@ Task<std::string> scylla_version_of(cluster::Session* session, Endpoint node, De
 struct NodeStart {
     std::int64_t generation = 0;  ///< Cassandra and ScyllaDB raise it at each start.
     bool is_leaving = false;
+    std::optional<bool> syncs_late = std::nullopt;  ///< nothing if it was not read
 };
 
-Task<std::optional<NodeStart>> start_of(cluster::Session* session, Endpoint node, Deadline by) {
+/// Whether the node syncs its commit log too rarely for sync::RecentWrites. A node that hides its settings counts as
+/// one with the defaults. Nothing if it did not answer.
+Task<std::optional<bool>> has_long_sync_period(cluster::Session* session, Endpoint node, Deadline by) {
+    // Cassandra 4.1 has renamed the setting.
+    static constexpr std::array kNames{"commitlog_sync_period", "commitlog_sync_period_in_ms"};
+    for (const auto* name : kNames) {
+        auto select = fmt::format("SELECT value FROM {} WHERE name = '{}'",
+                                  session->is_scylla() ? "system.config" : "system_views.settings", name);
+        const auto rows = co_await cluster::read_on_node(session, node, std::move(select), by);
+        if (!rows) {
+            const bool is_hidden = cql::has_code(rows.error(), cql::ErrorCode::invalid) ||
+                                   cql::has_code(rows.error(), cql::ErrorCode::unauthorized);
+            co_return is_hidden ? std::optional(false) : std::nullopt;
+        }
+        if (!rows.value().empty()) co_return control::is_long_sync_period(text_of(rows.value()[0][0].bytes()));
+    }
+    co_return false;
+}
+
+/// The setting cannot change without a restart, so it is not read again at the start `known`.
+Task<std::optional<NodeStart>> start_of(cluster::Session* session, Endpoint node, std::optional<std::int64_t> known,
+                                        Deadline by) {
     const auto rows = co_await cluster::read_on_node(
         session, node, "SELECT gossip_generation, bootstrapped FROM system.local WHERE key='local'", by);
     if (!rows || rows.value().empty()) co_return std::nullopt;
     const auto generation = cql::decode_int(rows.value()[0]["gossip_generation"].bytes());
     // A decommission sets these after its streaming. The node goes on answering for the ring delay.
     const auto state = text_of(rows.value()[0]["bootstrapped"].bytes());
-    co_return NodeStart{generation ? generation.value() : 0, state == "NEEDS_BOOTSTRAP" || state == "DECOMMISSIONED"};
+    NodeStart start{generation ? generation.value() : 0, state == "NEEDS_BOOTSTRAP" || state == "DECOMMISSIONED"};
+    if (start.generation != known) start.syncs_late = co_await has_long_sync_period(session, node, by);
+    co_return start;
 }
 
 }  // namespace
@@ -50,12 +77,21 @@ Task<control::NodeStarts> LiveClusterView::node_starts(Deadline by) {
         starts.nodes[to_string(node.host_id)].reset();
         if (std::ranges::count(down, node.endpoint, &cluster::Pool::DownNode::node) > 0) continue;
         asked.push_back(to_string(node.host_id));
-        reads.push_back(start_of(session_.get(), node.endpoint, by));
+        const auto known = sync_periods_.find(asked.back());
+        reads.push_back(start_of(session_.get(), node.endpoint,
+                                 known == sync_periods_.end() ? std::nullopt : std::optional(known->second.first), by));
     }
     const auto answers = co_await when_all(std::move(reads));
     for (std::size_t i = 0; i < asked.size(); ++i) {
-        if (answers[i]) starts.nodes[asked[i]] = answers[i]->generation;
-        if (answers[i] && answers[i]->is_leaving) starts.leaving.insert(asked[i]);
+        const auto& answer = answers[i];
+        if (!answer) continue;
+        starts.nodes[asked[i]] = answer->generation;
+        if (answer->is_leaving) starts.leaving.insert(asked[i]);
+        if (answer->syncs_late) sync_periods_[asked[i]] = {answer->generation, *answer->syncs_late};
+    }
+    std::erase_if(sync_periods_, [&](const auto& node) { return !starts.nodes.contains(node.first); });
+    for (const auto& [host, period] : sync_periods_) {
+        if (period.second) starts.sync_late.insert(host);
     }
     co_return starts;
 }

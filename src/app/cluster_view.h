@@ -1,6 +1,8 @@
 #pragma once
 
+#include <map>
 #include <memory>
+#include <string>
 #include <utility>
 
 #include "cluster/cluster.h"
@@ -50,6 +52,8 @@ class LiveClusterView final : public control::ClusterView {
     cluster::Cluster& cluster_;
     std::unique_ptr<cluster::Session> session_;
     std::shared_ptr<const proxy::RestrictedRoles> rules_;
+    /// By host id: the start at which the node's commitlog_sync_period was read, and whether that period is long.
+    std::map<std::string, std::pair<std::int64_t, bool>> sync_periods_;
     cluster::OtherClients clients_;
     std::optional<SteadyTime> clients_read_at_;
     std::string scylla_version_ = "(version unknown)";  ///< as versions() saw it last

@@ -436,8 +436,11 @@ Task<void> Coordinator::watch_clusters(Coordinator* self) {
         const auto seen = Notifier::version_of(inputs);
         const bool are_clusters_stored = co_await self->lifecycle_.see_clusters();
         const auto next_check = co_await self->restarts_.poll();
-        co_await self->state_watch_.see_returned_nodes();
+        // The doubts about new replicas come first, because the next two steps let repairs go on.
         self->losses_.poll();
+        for (const auto side : routing::kSides)
+            self->surroundings_.evidence.losses->set_schema(side, self->losses_.seen_schema(side));
+        co_await self->state_watch_.see_returned_nodes();
         co_await self->flush();
         bool has_changed = co_await self->restore_check_.poll();
         const bool has_new_table = co_await self->contests_.poll();

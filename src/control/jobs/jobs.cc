@@ -134,7 +134,9 @@ std::optional<Event> event_of(const JobRecord& record, const sync::Checkpoint* c
                               .explained = rejected | report.undecided,
                               .schema_only = report.schema_only,
                               .unnamed = report.unnamed,
-                              .precedes_statements = precedes_statements};
+                              .precedes_statements = precedes_statements,
+                              .wrong_views = report.wrong_views,
+                              .view_problem = report.view_problem};
 }
 
 }  // namespace
@@ -297,17 +299,19 @@ Task<Result<JobView>> Jobs::start(Migration migration, JobKind kind, bool repair
     job->rows_before = record.report.rows = rows_in(tables);
 
     const bool discards_newer = mandate == RepairMandate::discard_newer;
+    const bool is_automatic = mandate == RepairMandate::automatic;
     std::optional<Event> began;
     if (is_copy) {
         began = event::CopyBegan{job->rows_before, goes_on};
     } else if (goes_on && !tables.empty()) {
-        began = event::VerifyBegan{*verify_began, true, extent.skips_proven_rows, discards_newer};
+        began = event::VerifyBegan{*verify_began, true, extent.skips_proven_rows, discards_newer, is_automatic};
         if (migration.verify.state != VerifyState::differences)
             job->interrupted_at = migration.verify.finished_at.value_or(record.started_at);
     } else {
         job->stored.restart_verify(record.started_at);
         if (is_full_verify)
-            began = event::VerifyBegan{record.started_at, false, extent.skips_proven_rows, discards_newer};
+            began =
+                event::VerifyBegan{record.started_at, false, extent.skips_proven_rows, discards_newer, is_automatic};
     }
     co_return co_await begin(std::move(job), std::move(began));
 }
@@ -463,7 +467,9 @@ Task<Status> Jobs::prepare(RunningPtr job, MoverOrder* order) {
     if (const auto* kept = book_.find(scope); kept && order->kind == JobKind::verify) {
         if (!std::exchange(job->last.waits, {}).empty() && job->stored.decode().empty()) {
             const auto now = Shard::here().clock().wall_micros();
-            if (order->sample == 1) book_.note(scope, event::VerifyBegan{now, false, job->extent.skips_proven_rows});
+            if (order->sample == 1)
+                book_.note(scope, event::VerifyBegan{now, false, job->extent.skips_proven_rows, false,
+                                                     job->mandate == RepairMandate::automatic});
             job->stored.restart_verify(now);
         }
         order->migration = *kept;

@@ -10,7 +10,8 @@ namespace penumbra::control {
 void Doubts::add(Doubt doubt) {
     if (doubt.rows.empty()) return;
     const auto kind_of = [](const Doubt& one) {
-        return std::tuple(one.cause, one.is_sample, one.precedes_verify, one.is_of_replicas, one.is_of_old_rows);
+        return std::tuple(one.cause, one.is_sample, one.precedes_verify, one.is_of_replicas, one.is_of_old_rows,
+                          one.needs_operator);
     };
     const auto place = std::ranges::lower_bound(list_, kind_of(doubt), {}, kind_of);
     if (place == list_.end() || kind_of(*place) != kind_of(doubt)) {
@@ -33,7 +34,8 @@ const Doubt* Doubts::find(std::initializer_list<Doubt::Cause> causes) const {
 }
 
 const Doubt* Doubts::open() const {
-    const auto found = std::ranges::find_if(list_, [](const Doubt& one) { return one.cause != Doubt::Cause::differs; });
+    const auto found = std::ranges::find_if(
+        list_, [](const Doubt& one) { return one.cause != Doubt::Cause::differs && !one.needs_operator; });
     return found == list_.end() ? nullptr : &*found;
 }
 

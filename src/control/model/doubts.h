@@ -29,10 +29,12 @@ struct Doubt {
     /// The rows stand for all others: a difference in them puts every row in doubt.
     bool is_sample = false;
     bool precedes_verify = false;  ///< the last verify began after this doubt
-    /// Replicas of the shadow may lack rows that a quorum has, so the verify reads at ALL.
+    /// Single replicas may lack rows that others have, so the verify reads at ALL.
     bool is_of_replicas = false;
     /// The cluster may lack rows from before the shadowing: it has lost a witness, or restarted before it synced them.
     bool is_of_old_rows = false;
+    /// Reads do not repair these replicas. Only a verify that an operator has started counts against the doubt.
+    bool needs_operator = false;
 
     bool leaves_shadow_whole() const { return cause >= Cause::primary_lost; }
     bool operator==(const Doubt&) const = default;
@@ -57,7 +59,7 @@ class Doubts {
     auto end() const { return list_.end(); }
     /// The gravest doubt with one of these causes, or null.
     const Doubt* find(std::initializer_list<Doubt::Cause> causes) const;
-    /// The gravest doubt that Penumbra resolves by itself, or null. That is any but `differs`.
+    /// The gravest doubt that Penumbra resolves by itself, or null. That is any but `differs` and `needs_operator`.
     const Doubt* open() const;
     bool leave_shadow_whole() const { return empty() || list_.front().leaves_shadow_whole(); }
     sync::Extent rows() const;

@@ -77,6 +77,9 @@ struct ServiceRecord {
     std::array<bool, 2> has_default_rows = {};
     /// By Side: when each node last started, by its host id.
     std::array<std::map<std::string, std::int64_t>, 2> node_starts = {};
+    /// By Side and keyspace: the `node_starts` of the nodes that may have any of its writes only in memory. The empty
+    /// name stands for all keyspaces.
+    std::array<std::map<std::string, std::map<std::string, std::int64_t>>, 2> undurable = {};
     /// By Side: the cluster has synced its writes from before this time. RestartWatch advances the time only when
     /// it passes the start of a shadowing.
     std::array<WallMicros, 2> synced_until = {};

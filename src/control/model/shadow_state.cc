@@ -122,7 +122,8 @@ class Transition {
         verify_ = {VerifyState::running, 0, 0, job.started_at};
         sync_.verifies_doubts_only = job.skips_proven_rows && may_skip_proven_rows(migration_);
         // The gates go by the oldest comparison, so a resumed verify does not count against later doubts.
-        if (!job.resumes) sync_.doubts.update([](Doubt& one) { one.precedes_verify = true; });
+        if (!job.resumes)
+            sync_.doubts.update([&job](Doubt& one) { one.precedes_verify = !one.needs_operator || !job.is_automatic; });
         if (INJECT("control.verify_forgets_differences") && !sync_.is_partial && is_shadowed()) sync_.doubts = {};
         settle_proof();
     }
@@ -147,18 +148,19 @@ class Transition {
         if (read.is_all())
             sync_.full_verify = {verify_.started_at.value_or(0), now_, job.rows, largest_of(job.table_rows)};
         const auto doubts_before = sync_.doubts;
-        if (job.state == VerifyState::clean) {
+        if (job.state == VerifyState::clean || (job.unequal.empty() && !job.wrong_views.empty())) {
             narrow_doubts({}, job);
             sync_.is_partial = sync_.is_rebuilt = false;
         } else {
             narrow_doubts(job.unequal.empty() ? read : job.unequal, job);
         }
+        keep_wrong_views(job, doubts_before);
         if (!job.unnamed.empty())
             doubt_both("the clusters differed after a restart of the primary, behind a long backlog", job.unnamed);
         if (job.precedes_statements && !sync_.is_primary_suspect()) keep_losses_of_shadow(doubts_before);
         if (sync_.doubts.empty()) return prove(job.skips_shadow_table);
         for (const auto& one : sync_.doubts) {
-            if (!one.precedes_verify) outdate_verify(one.why);
+            if (!one.precedes_verify && !one.needs_operator) outdate_verify(one.why);
         }
         settle_proof();
     }
@@ -170,7 +172,17 @@ class Transition {
         doubt({.cause = gap.needs_operator ? Cause::differs : Cause::unexplained,
                .why = gap.why,
                .rows = gap.rows,
-               .is_of_replicas = true});
+               .is_of_replicas = true,
+               .needs_operator = gap.needs_operator});
+    }
+
+    void operator()(const event::ReplicasLost& loss) {
+        doubt({.cause = loss.side == primary() ? Cause::primary_lost : Cause::shadow_lost,
+               .why = loss.why,
+               .rows = loss.rows,
+               .is_of_replicas = true,
+               .is_of_old_rows = true,
+               .needs_operator = loss.needs_operator});
     }
 
     /// Samples find empty replicas, but they skip a table that is wholly in doubt. The verify of a first copy is
@@ -351,6 +363,17 @@ class Transition {
     void see_differences(const std::string& why, Extent rows) {
         sync_.doubts.add({Cause::differs, why, std::move(rows), now_, false, true});
         sync_.doubts.update([&why](Doubt& one) { one.why = one.cause == Cause::differs ? why : one.why; });
+    }
+
+    /// The doubt stays open, and the error makes Penumbra repeat the verify. So it notices when the view is rebuilt.
+    void keep_wrong_views(const event::VerifyEnded& job, const Doubts& before) {
+        sync_.doubts.add({.cause = Cause::unexplained,
+                          .why = job.view_problem,
+                          .rows = job.wrong_views,
+                          .since = now_,
+                          .precedes_verify = true,
+                          .is_of_replicas = std::ranges::any_of(before, &Doubt::is_of_replicas)});
+        if (verify_.error.empty()) verify_.error = job.view_problem;
     }
 
     /// A statement that is replayed after the verify can restore a row whose DELETE the shadow has lost.

@@ -67,6 +67,7 @@ struct VerifyBegan {
     bool resumes = false;
     bool skips_proven_rows = false;  ///< a wish: see may_skip_proven_rows()
     bool discards_newer = false;     ///< the operator gives up the writes that the primary has lost
+    bool is_automatic = false;       ///< see Doubt::needs_operator
 };
 
 struct VerifyEnded {
@@ -86,6 +87,8 @@ struct VerifyEnded {
     sync::Extent unnamed = {};      ///< the same
     /// It began while statements were spilled. Those of a suspect primary may wait for its end.
     bool precedes_statements = false;
+    sync::Extent wrong_views = {};  ///< see sync::Report
+    std::string view_problem = {};  ///< the same
 };
 
 /// A sample has found differences.
@@ -97,6 +100,14 @@ struct DifferencesSeen {
 /// Replicas of the shadow may lack rows that a quorum has. The read repair of a verify at ALL gives them those rows.
 /// In source_only it is about the rows that an earlier attempt has left on the target, and counts for the next one.
 struct ReplicasLackRows {
+    std::string why;
+    sync::Extent rows = sync::Extent::all();
+    bool needs_operator = false;  ///< reads do not repair these replicas
+};
+
+/// Replicas of a cluster may be empty or may have lost any write, so even a quorum may lack rows.
+struct ReplicasLost {
+    routing::Side side = routing::Side::source;
     std::string why;
     sync::Extent rows = sync::Extent::all();
     bool needs_operator = false;  ///< reads do not repair these replicas
@@ -156,12 +167,12 @@ struct PurposeChanged {
 
 }  // namespace event
 
-using Event =
-    std::variant<event::PhaseChanged, event::HoldMeasured, event::FailedOver, event::PromotionEnded, event::CopyBegan,
-                 event::CopyEnded, event::VerifyBegan, event::VerifyEnded, event::DifferencesSeen,
-                 event::ReplicasLackRows, event::ShadowRingChanged, event::TableChanged, event::WriterDied,
-                 event::JournalLost, event::WritesLost, event::ClusterRestarted, event::ClusterRebuilt,
-                 event::StateRestored, event::PhaseConfirmed, event::PurposeChanged, event::FailoverEnded>;
+using Event = std::variant<event::PhaseChanged, event::HoldMeasured, event::FailedOver, event::PromotionEnded,
+                           event::CopyBegan, event::CopyEnded, event::VerifyBegan, event::VerifyEnded,
+                           event::DifferencesSeen, event::ReplicasLackRows, event::ReplicasLost,
+                           event::ShadowRingChanged, event::TableChanged, event::WriterDied, event::JournalLost,
+                           event::WritesLost, event::ClusterRestarted, event::ClusterRebuilt, event::StateRestored,
+                           event::PhaseConfirmed, event::PurposeChanged, event::FailoverEnded>;
 
 /// The only function that changes a migration's phase, its records of jobs, or its SyncRecord.
 void apply(Migration& migration, const Event& event, WallMicros now);

@@ -226,6 +226,21 @@ void doubt_originals(const Doubts& doubts, const sync::Pair& pair, const sync::E
     }
 }
 
+/// The views of the cluster that had the rows first are as the application has always read them. A move therefore reads
+/// them only after a loss.
+sync::WantedViews wanted_views(const Migration& migration, bool is_shadow_copied) {
+    const auto& record = migration.sync;
+    sync::WantedViews views;
+    views.are_all = !record.verifies_doubts_only && (is_shadow_copied || migration.purpose == Purpose::standby);
+    for (const auto& doubt : record.doubts) {
+        const bool is_of_first_copy = !record.full_verify && doubt.rows.is_all() && !doubt.is_of_replicas &&
+                                      doubt.cause != Doubt::Cause::shadow_lost;
+        if (doubt.precedes_verify && !doubt.leaves_shadow_whole() && !doubt.is_sample && !is_of_first_copy)
+            views.lost = views.lost | doubt.rows;
+    }
+    return views;
+}
+
 }  // namespace
 
 std::unique_ptr<Mover> make_sync_mover(const MoverOrder& order, const std::vector<MoverShard>& shards,
@@ -304,6 +319,7 @@ std::unique_ptr<Mover> make_sync_mover(const MoverOrder& order, const std::vecto
                 verify.work.read_consistency = cql::Consistency::all;
                 verify.work.needs_shadow_replicas = true;
             }
+            if (order.sample == 1) verify.views = wanted_views(order.migration, copied != primary);
             verify.is_primary_unconfirmed = sync.is_unconfirmed;
             verify.work.switched_at = sync.switched_at;
             const bool has_only_copy = sync.has_only_copy || sync.is_primary_suspect();

@@ -89,6 +89,8 @@ struct NodeStarts {
     std::map<std::string, std::optional<std::int64_t>> nodes = {};
     cluster::TopologyPtr topology = {};  ///< has these nodes
     std::set<std::string> leaving = {};  ///< A decommission has handed their rows over.
+    /// Their commitlog_sync_period is so long that they can lose more than the recent writes.
+    std::set<std::string> sync_late = {};
 };
 
 /// One cluster, on the control shard.

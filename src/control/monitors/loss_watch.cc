@@ -1,6 +1,7 @@
 #include "control/monitors/loss_watch.h"
 
 #include <algorithm>
+#include <iterator>
 
 #include <fmt/format.h>
 
@@ -28,6 +29,8 @@ std::string_view name_of(sync::Finding::Finder finder) {
     return {};
 }
 
+constexpr Nanos kExplainsFor = Seconds(3600);
+
 /// A cancel leaves its rows on the target.
 bool was_cancelled(const Migration& migration) {
     return migration.phase == routing::Phase::source_only && migration.last_switch;
@@ -45,7 +48,6 @@ void LossWatch::poll() {
 }
 
 void LossWatch::see_ring(Side side) {
-    constexpr Nanos kExplainsFor = Seconds(3600);
     auto& watched = of(side);
     auto hosts = watched.cluster->status().hosts;
     if (hosts.empty()) return;
@@ -57,8 +59,8 @@ void LossWatch::see_ring(Side side) {
         if (ring.changed_at != 0 && age < kExplainsFor) watched.ring_is_new_until = clock.now() + (kExplainsFor - age);
     }
     if (hosts == ring.hosts) return;
-    const bool is_first_sight = std::exchange(ring.hosts, std::move(hosts)).empty();
-    if (is_first_sight) return;
+    const auto before = std::exchange(ring.hosts, std::move(hosts));
+    if (before.empty()) return;
     healed_.clear();
     ring.changed_at = clock.wall_micros();
     watched.ring_is_new_until = clock.now() + kExplainsFor;
@@ -67,6 +69,59 @@ void LossWatch::see_ring(Side side) {
             routing::primary_of(migration.phase) != side)
             book_.note(id, event::ShadowRingChanged{});
     }
+    // A cluster that replaces this one has its own rules.
+    if (std::ranges::find_first_of(before, ring.hosts) == before.end()) return;
+    const auto name = routing::to_string(side);
+    for (const auto& [id, migration] : book_.all()) {
+        if (routing::is_shadowed(migration.phase) && routing::primary_of(migration.phase) != side &&
+            !migration.sync.is_partial)
+            doubt_views(migration, fmt::format("nodes have joined or left the {}, so its views may lack rows", name));
+    }
+    doubt_primary(side, see_joins(side, before), fmt::format("new nodes of the {} may lack its rows", name));
+}
+
+KeyspaceRanges LossWatch::see_joins(Side side, const std::vector<std::string>& before) {
+    auto& watched = of(side);
+    const auto topology = watched.cluster->status().topology;
+    if (!topology || !watched.schema) return {};
+    const auto now = Shard::here().now();
+    std::erase_if(watched.joined_at, [now](const auto& node) { return now - node.second > kExplainsFor; });
+    std::map<std::string, NodeTrouble> troubles;
+    for (const auto& [host, at] : watched.joined_at) troubles[host] = NodeTrouble::returned;
+    for (const auto& node : topology->nodes) {
+        const auto host = to_string(node.host_id);
+        if (node.datacenter != topology->local_datacenter || std::ranges::binary_search(before, host)) continue;
+        troubles[host] = NodeTrouble::restarted;
+        watched.joined_at[host] = now;
+    }
+    std::set<std::string> keyspaces;
+    for (const auto& [keyspace, counts] : book_.service.replicas[static_cast<std::size_t>(side)])
+        keyspaces.insert(keyspace);
+    return exposure_of(*topology, watched.schema.get(), keyspaces, troubles).ranges;
+}
+
+void LossWatch::doubt_primary(Side side, const KeyspaceRanges& ranges, const std::string& why) {
+    const auto& schema = of(side).schema;
+    if (ranges.empty() || !schema) return;
+    std::size_t affected = 0;
+    for (const auto& [id, migration] : book_.all()) {
+        if (routing::is_shadowed(migration.phase) && routing::primary_of(migration.phase) == side)
+            affected += doubt_lost_replicas(book_, migration, side, *schema, ranges, why) ? 1 : 0;
+    }
+    if (affected > 0) log_.warn(why + "; no repair reads them before a verify at ALL", {kv("migrations", affected)});
+}
+
+/// No sample reads a view, and its rows may be on other nodes than those of its table.
+void LossWatch::doubt_views(const Migration& migration, const std::string& why) {
+    const auto schema = of(routing::other(routing::primary_of(migration.phase))).cluster->schema();
+    if (!schema) return;
+    KeyspaceRanges ranges;
+    for (const auto& [keyspace, replication] : schema->keyspaces()) {
+        if (!schema->uses_tablets(keyspace)) ranges[keyspace].add({});
+    }
+    const auto rows = replica_rows(sync::views_in_scope(*schema, migration.scope, tenant_column_), ranges);
+    doubt_replicas(migration.id, why, rows.repaired_on_read, false);
+    doubt_replicas(migration.id, why, rows.unrepaired, true);
 }
 
 void LossWatch::see_replication(Side side) {
@@ -83,6 +138,7 @@ void LossWatch::see_replication(Side side) {
     }
     if (raised.empty() || INJECT("control.ignore_new_replicas")) return;
     const auto why = fmt::format("the {} has new replicas of {}", routing::to_string(side), fmt::join(raised, ", "));
+    doubt_primary(side, whole_keyspaces(raised), why);
     std::size_t affected = 0;
     for (const auto& [id, migration] : book_.all()) {
         if (!(routing::is_shadowed(migration.phase) || was_cancelled(migration)) ||
@@ -130,33 +186,21 @@ bool LossWatch::doubt_keyspaces(const Migration& migration, const std::set<std::
     const auto shadow = routing::other(routing::primary_of(migration.phase));
     const auto schema = of(shadow).cluster->schema();
     if (!schema) return false;
-    std::array<sync::Extent::Tables, 2> tables;  // by repairs_on_read()
-    for (const auto* table : sync::tables_in_scope(*schema, migration.scope, tenant_column_)) {
-        const TableName name(table->keyspace, table->name);
-        if (keyspaces.contains(name.first)) tables[repairs_on_read(shadow, name) ? 1 : 0][name].add({});
-    }
-    const bool has_tables = !tables[0].empty() || !tables[1].empty();
-    const auto id = migration.id;
-    doubt_replicas(id, why, sync::Extent(std::move(tables[0])), true);
-    doubt_replicas(id, why, sync::Extent(std::move(tables[1])), false);
-    return has_tables;
+    auto tables = sync::tables_in_scope(*schema, migration.scope, tenant_column_);
+    std::ranges::copy(sync::views_in_scope(*schema, migration.scope, tenant_column_), std::back_inserter(tables));
+    const auto rows = replica_rows(tables, whole_keyspaces(keyspaces));
+    doubt_replicas(migration.id, why, rows.unrepaired, true);
+    doubt_replicas(migration.id, why, rows.repaired_on_read, false);
+    return !rows.empty();
 }
 
 bool LossWatch::has_new_ring(Side side) const {
     return Shard::here().now() < sides_[static_cast<std::size_t>(side)].ring_is_new_until.load();
 }
 
-bool LossWatch::repairs_on_read(Side side, const TableName& name) {
-    const auto schema = of(side).cluster->schema();
-    const auto* table = schema ? schema->table(name.first, name.second) : nullptr;
-    if (table == nullptr) return true;
-    const auto option = table->options.find("read_repair");
-    return option == table->options.end() || option->second != "'NONE'";
-}
-
 void LossWatch::doubt_replicas(routing::ScopeId id, std::string why, sync::Extent rows, bool needs_operator) {
     if (rows.empty()) return;
-    if (needs_operator) why += "; reads do not repair them, so run `nodetool repair -full` there before a verify";
+    if (needs_operator) why += kRepairByNodetool;
     book_.note(id, event::ReplicasLackRows{std::move(why), std::move(rows), needs_operator});
 }
 
@@ -187,6 +231,9 @@ void LossWatch::note(const sync::Finding& finding) {
         for (const auto id : finding.scopes) ++unjudged_[id];
         return;
     }
+    const auto schema = of(shadow).cluster->schema();
+    const auto* own_table = schema ? schema->table(finding.table.first, finding.table.second) : nullptr;
+    const bool is_repaired_on_read = own_table == nullptr || repairs_on_read(*own_table);
     std::vector<std::string_view> noted;
     for (const auto id : finding.scopes) {
         const auto* migration = book_.find(id);
@@ -210,8 +257,7 @@ void LossWatch::note(const sync::Finding& finding) {
         const bool is_known = std::ranges::any_of(migration->sync.doubts, [&rows](const Doubt& one) {
             return one.is_of_replicas && !one.precedes_verify && (rows - one.rows).empty();
         });
-        doubt_replicas(id, why, rows,
-                       is_repeated || (finding.replicas_lack_rows && !repairs_on_read(shadow, finding.table)));
+        doubt_replicas(id, why, rows, is_repeated || (finding.replicas_lack_rows && !is_repaired_on_read));
         if (is_unstreamed && !is_repeated && !is_known) doubt_keyspaces(*book_.find(id), {finding.table.first}, why);
     }
     if (!noted.empty())

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "base/log.h"
+#include "control/monitors/replica_doubts.h"
 #include "control/monitors/restart_watch.h"
 #include "schema/owed_schema.h"
 #include "sync/sample/sample_context.h"
@@ -19,9 +20,9 @@
 
 namespace penumbra::control {
 
-/// Turns what sync::Sampler finds into doubts, and decides whether an event explains it. It also doubts a keyspace
-/// whose shadow has got more replicas: they begin empty, and a snitch may keep every sample away from them. Lives on
-/// the control shard.
+/// Turns what sync::Sampler finds into doubts, and decides whether an event explains it. It also doubts the new
+/// replicas of either cluster: they may be empty, and a snitch may keep every sample away from them. Lives on the
+/// control shard.
 class LossWatch {
   public:
     /// See sync::Sampler::check().
@@ -38,6 +39,8 @@ class LossWatch {
 
     /// Follows the nodes and the replication of both clusters. It asks neither.
     void poll();
+    /// The Book has the doubts that follow from the replication in this schema. Null before the first poll().
+    cql::SchemaPtr seen_schema(routing::Side side) const { return sides_[static_cast<std::size_t>(side)].schema; }
     /// Whether nodes have joined or left in the last hour, also before this process began. Any shard.
     bool has_new_ring(routing::Side side) const;
     void note(const sync::Finding& finding);
@@ -49,6 +52,7 @@ class LossWatch {
         ClusterView* cluster;
         cql::SchemaPtr schema = nullptr;  ///< whose replication the Book has
         bool was_seen = false;
+        std::map<std::string, SteadyTime> joined_at = {};  ///< by host id, for the last hour
         std::atomic<SteadyTime> ring_is_new_until{SteadyTime::min()};
     };
 
@@ -56,8 +60,11 @@ class LossWatch {
     void see_replication(routing::Side side);
     void see_ring(routing::Side side);
     void see_truncation(const sync::Finding& finding);
-    /// Whether a read at ALL gives the table's rows to the replicas that lack them.
-    bool repairs_on_read(routing::Side side, const TableName& table);
+    /// The ranges in which a quorum of the local replicas has joined lately. `before` has the earlier hosts, sorted.
+    KeyspaceRanges see_joins(routing::Side side, const std::vector<std::string>& before);
+    /// Doubts these ranges of each migration whose primary is `side`.
+    void doubt_primary(routing::Side side, const KeyspaceRanges& ranges, const std::string& why);
+    void doubt_views(const Migration& migration, const std::string& why);
     void doubt_replicas(routing::ScopeId id, std::string why, sync::Extent rows, bool needs_operator);
     /// The same for the migration's tables in these keyspaces. False if it has none there.
     bool doubt_keyspaces(const Migration& migration, const std::set<std::string>& keyspaces, const std::string& why);

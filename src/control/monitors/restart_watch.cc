@@ -3,7 +3,12 @@
 #include <algorithm>
 #include <functional>
 
+#include <fmt/format.h>
+
+#include "control/monitors/replica_doubts.h"
 #include "sync/evidence/written_rows.h"
+#include "sync/rows/schema_check.h"
+#include "sync/rows/view_shape.h"
 
 namespace penumbra::control {
 
@@ -105,7 +110,10 @@ void RestartWatch::judge(routing::Side side, const NodeStarts& answer, SteadyTim
     auto& watched = of(side);
     auto& awaited = watched.awaited;
     const auto is_listed = [&answer](const std::string& host) { return answer.nodes.contains(host); };
-    if (std::ranges::none_of(book_.service.hosts[static_cast<std::size_t>(side)], is_listed)) awaited = {};
+    if (std::ranges::none_of(book_.service.hosts[static_cast<std::size_t>(side)], is_listed)) {
+        awaited = {};
+        book_.service.undurable[static_cast<std::size_t>(side)].clear();
+    }
     const auto troubles = find_troubles(side, answer, was_watched);
     const auto has_trouble = [&troubles](const std::string& host, NodeTrouble trouble) {
         return troubles.contains(host) && troubles.at(host) == trouble;
@@ -127,11 +135,54 @@ void RestartWatch::judge(routing::Side side, const NodeStarts& answer, SteadyTim
     } else if (recent_ != nullptr) {
         recent_->mark_running(side, asked_at);
     }
-    if (has_lost_writes) doubt(side, awaited, answer.nodes.size());
+    if (has_lost_writes) {
+        doubt(side, awaited, answer.nodes.size());
+        doubt_views(side, awaited);
+    }
+    see_undurable(side, answer, troubles);
     std::erase_if(awaited.hosts, [&](const std::string& host) { return !has_trouble(host, NodeTrouble::silent); });
     if (awaited.hosts.empty()) awaited = {};
     watched.has_answered = true;
     watched.unanswered = exposure.unanswered;
+}
+
+void RestartWatch::see_undurable(routing::Side side, const NodeStarts& answer, const Troubles& troubles) {
+    const auto schema = of(side).cluster->schema();
+    if (!schema) return;
+    auto& undurable = book_.service.undurable[static_cast<std::size_t>(side)];
+    std::set<std::string> lost;
+    // A node stays listed after the setting has changed, because no read shows when it has flushed its older writes.
+    std::erase_if(undurable, [&](auto& keyspace) {
+        const auto has_ended = [&](const auto& node) {
+            const auto found = answer.nodes.find(node.first);
+            return found == answer.nodes.end() || found->second > node.second;
+        };
+        if (std::erase_if(keyspace.second, has_ended) > 0) lost.insert(keyspace.first);
+        return keyspace.second.empty() || (!keyspace.first.empty() && !schema->has_keyspace(keyspace.first));
+    });
+    const auto add = [&](const std::string& keyspace, const std::string& host) {
+        if (const auto start = answer.nodes.at(host)) undurable[keyspace][host] = *start;
+        if (troubles.contains(host) && troubles.at(host) == NodeTrouble::restarted) lost.insert(keyspace);
+    };
+    for (const auto& host : answer.sync_late) add({}, host);
+    for (const auto& [keyspace, replication] : schema->keyspaces()) {
+        if (routing::is_system_keyspace(keyspace) || !schema->keyspace_options(keyspace).contains("durable_writes"))
+            continue;
+        for (const auto& [host, start] : answer.nodes) add(keyspace, host);
+    }
+    if (lost.empty()) return;
+
+    const bool is_any = lost.contains({});
+    const auto why = fmt::format(
+        "a node of the {} restarted or left, and may have lost writes of any age: {}", routing::to_string(side),
+        is_any ? "its commitlog_sync_period is long" : fmt::format("{} had no durable writes", fmt::join(lost, ", ")));
+    const auto ranges = whole_keyspaces(is_any ? keyspaces() : lost);
+    std::size_t affected = 0;
+    for (const auto& [id, migration] : book_.all()) {
+        if (routing::is_shadowed(migration.phase))
+            affected += doubt_lost_replicas(book_, migration, side, *schema, ranges, why) ? 1 : 0;
+    }
+    if (affected > 0) log_.warn(why + "; those tables will be verified", {kv("migrations", affected)});
 }
 
 void RestartWatch::retain(routing::Side side, bool is_urgent) {
@@ -198,6 +249,26 @@ void RestartWatch::doubt(routing::Side side, const Exposure& exposure, std::size
     log_.warn("a cluster has restarted and may have lost writes; its last writes will be verified",
               {kv("cluster", side), kv("migrations", affected), kv("partitions", last.size()),
                kv("whole_tables", whole_tables.size())});
+}
+
+void RestartWatch::doubt_views(routing::Side side, const Exposure& exposure) {
+    const auto schema = of(side).cluster->schema();
+    if (!schema) return;
+    auto views = sync::views_in_scope(*schema, {}, {});
+    // The doubt about its table covers a view whose rows are on the same nodes.
+    std::erase_if(views, [&](const cql::Table* view) {
+        return sync::shares_tokens(*view, *schema->table(view->keyspace, view->base));
+    });
+    const auto why = fmt::format("the {} restarted, so its views may lack rows", routing::to_string(side));
+    for (const auto& [id, migration] : book_.all()) {
+        if (!routing::is_shadowed(migration.phase) || routing::primary_of(migration.phase) == side) continue;
+        sync::Extent rows;
+        for (const auto* view : views) {
+            if (migration.scope.names(view->keyspace, view->base))
+                rows = rows | exposure.within(sync::Extent::of_table({view->keyspace, view->name}));
+        }
+        if (!rows.empty()) book_.note(id, event::DifferencesSeen{why, std::move(rows)});
+    }
 }
 
 std::set<TableName> RestartWatch::tables() const {

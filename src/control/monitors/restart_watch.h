@@ -53,10 +53,15 @@ class RestartWatch {
     Troubles find_troubles(routing::Side side, const NodeStarts& answer, bool was_watched);
     /// `asked_at` is the time at which the nodes that answered were running.
     void judge(routing::Side side, const NodeStarts& answer, SteadyTime asked_at, bool was_watched);
+    /// Doubts whole keyspaces if a node has restarted or left that kept their writes only in memory. One node is
+    /// enough, because the replicas can lose the same write hours apart.
+    void see_undurable(routing::Side side, const NodeStarts& answer, const Troubles& troubles);
     void retain(routing::Side side, bool is_urgent);
     /// Advances ServiceRecord::synced_until. RecentWrites has no record of the writes from before a shadowing.
     void note_synced(routing::Side side, SteadyTime running_at);
     void doubt(routing::Side side, const Exposure& exposure, std::size_t nodes);
+    /// A view can lose the rows of a write that its table has kept on other nodes.
+    void doubt_views(routing::Side side, const Exposure& exposure);
     std::set<TableName> tables() const;
     /// Those with a table of a shadowed migration.
     std::set<std::string> keyspaces() const;

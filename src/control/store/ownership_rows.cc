@@ -70,6 +70,7 @@ ServiceRecord service_from(const json::value& in) {
     read_member(in, "hosts", record.hosts);
     read_member(in, "synced_until", record.synced_until);
     read_member(in, "replicas", record.replicas);
+    if (in.as_object().contains("undurable")) read_member(in, "undurable", record.undurable);
     read_member(in, "inherited_ddl", record.inherited_ddl);
     read_member(in, "former_tenants", record.former_tenants);
     for (std::size_t side = 0; side < record.rings.size(); ++side) {
@@ -109,6 +110,7 @@ RowChange service_note(const ServiceRecord& record) {
         {"hosts", json::value_from(record.hosts)},
         {"synced_until", json::value_from(record.synced_until)},
         {"replicas", json::value_from(record.replicas)},
+        {"undurable", json::value_from(record.undurable)},
         {"rings", std::move(rings)},
         {"inherited_ddl", json::array(record.inherited_ddl.begin(), record.inherited_ddl.end())},
         {"removals", std::move(removals)},

@@ -71,7 +71,8 @@ json::object encode_record(const Migration& migration) {
                                       {"sample", doubt.is_sample},
                                       {"precedes_verify", doubt.precedes_verify},
                                       {"replicas", doubt.is_of_replicas},
-                                      {"old_rows", doubt.is_of_old_rows}});
+                                      {"old_rows", doubt.is_of_old_rows},
+                                      {"needs_operator", doubt.needs_operator}});
     json::object note{{"doubts", std::move(doubts)},
                       {"doubts_only", record.verifies_doubts_only},
                       {"proven_at", record.proven_at.value_or(-1)},
@@ -107,7 +108,8 @@ void decode_proof(const json::value& proof, SyncRecord& record) {
         record.doubts.add({parse_enum<Cause>(etcd::text(doubt, "cause")).value_or(Cause::unknown),
                            etcd::text(doubt, "why"), decode_extent(doubt.at("rows")), doubt.at("since").as_int64(),
                            etcd::flag(doubt, "sample"), etcd::flag(doubt, "precedes_verify"),
-                           etcd::flag(doubt, "replicas"), etcd::flag(doubt, "old_rows")});
+                           etcd::flag(doubt, "replicas"), etcd::flag(doubt, "old_rows"),
+                           etcd::flag(doubt, "needs_operator")});
     record.verifies_doubts_only = etcd::flag(proof, "doubts_only");
     if (const auto* found = proof.as_object().if_contains("divergence")) {
         const auto count = [found](std::size_t at) { return found->at(at).to_number<std::uint64_t>(); };

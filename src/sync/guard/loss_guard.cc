@@ -38,6 +38,23 @@ void LossGuard::end_check(routing::Side side, std::uint64_t begun, const std::ma
     changed_.notify();
 }
 
+bool LossGuard::knows_replication(routing::Side side, const cql::Schema& schema, const std::string& keyspace) const {
+    const std::lock_guard lock(mutex_);
+    const auto& known = schemas_[static_cast<std::size_t>(side)];
+    if (!known) return !node_changes_;
+    const auto before = known->keyspaces().find(keyspace);
+    const auto now = schema.keyspaces().find(keyspace);
+    return before == known->keyspaces().end() || now == schema.keyspaces().end() || before->second == now->second;
+}
+
+void LossGuard::set_schema(routing::Side side, cql::SchemaPtr schema) {
+    const std::lock_guard lock(mutex_);
+    auto& known = schemas_[static_cast<std::size_t>(side)];
+    if (known == schema) return;
+    known = std::move(schema);
+    changed_.notify();
+}
+
 Treatment LossGuard::limit_of(routing::ScopeId scope, const Extent::TableName& table, cql::Token token) const {
     const std::lock_guard lock(mutex_);
     const auto found = limits_.find(scope);

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "base/result.h"
+#include "cql/schema/schema.h"
 #include "routing/phase.h"
 #include "routing/scope.h"
 #include "runtime/notifier.h"
@@ -34,6 +35,11 @@ class LossGuard {
     std::uint64_t begin_check(routing::Side side) const { return node_changes_ ? node_changes_(side) : 0; }
     /// `unanswered` has the ranges without such a quorum, by keyspace.
     void end_check(routing::Side side, std::uint64_t begun, const std::map<std::string, TokenSet>& unanswered);
+
+    /// False from a change of the keyspace's replication until the limits follow it. New replicas begin empty.
+    bool knows_replication(routing::Side side, const cql::Schema& schema, const std::string& keyspace) const;
+    /// The limits follow the replication of this schema.
+    void set_schema(routing::Side side, cql::SchemaPtr schema);
 
     /// Treatment::overwrite, unless the primary may have lost writes of this partition.
     Treatment limit_of(routing::ScopeId scope, const Extent::TableName& table, cql::Token token) const;
@@ -69,6 +75,7 @@ class LossGuard {
         std::map<std::string, TokenSet> unanswered = {};
     };
     std::array<Check, 2> checks_{};  ///< by Side
+    std::array<cql::SchemaPtr, 2> schemas_;  ///< the same
     std::map<routing::ScopeId, Limits> limits_;
 };
 

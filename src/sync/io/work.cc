@@ -55,14 +55,30 @@ Task<Status> Work::know_schemas() {
 Task<Status> Work::await_check(ShapePtr shape, TokenRange range) {
     WaitNote::Wait wait(options.note);
     const auto& losses = *options.evidence.losses;
-    for (auto seen = losses.changed().version(); !losses.is_checked(pair.primary, shape->table().keyspace, range);
-         seen = losses.changed().version()) {
+    const auto is_checked = [&, &keyspace = shape->table().keyspace] {
+        const auto schema = pair.from.schema();
+        return losses.is_checked(pair.primary, keyspace, range) &&
+               (!schema || losses.knows_replication(pair.primary, *schema, keyspace));
+    };
+    for (auto seen = losses.changed().version(); !is_checked(); seen = losses.changed().version()) {
         if (stop.requested()) co_return fail(Errc::cancelled, "stopped");
         if (!is_job() || options.under_hold) co_return fail(held_back(pair.primary));
         wait.say(fmt::format("the {} has not told yet whether it restarted", routing::to_string(pair.primary)));
         co_await losses.changed().wait(seen, Deadline::never(), &stop);
     }
     co_return ok();
+}
+
+Task<Status> Work::see_primary_schema() {
+    WaitNote::Wait wait(options.note);
+    for (const auto asked_at = Shard::here().now(); !stop.requested();) {
+        const auto schema = co_await pair.from.schema_as_of(asked_at, soon());
+        if (schema) co_return ok();
+        if (!is_job() || classify(schema.error()) != Failure::passing) co_return fail(schema.error());
+        wait.say(fmt::format("the {} does not respond: {}", routing::to_string(pair.primary), schema.error().what));
+        co_await sleep(Millis(200), &stop);  // between attempts
+    }
+    co_return fail(Errc::cancelled, "stopped");
 }
 
 Treatment Work::limit_of(const TableShape& shape, const RowKey& key) const {

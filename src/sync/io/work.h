@@ -65,6 +65,8 @@ class Work {
     /// Call it between a read of the primary and a write of what was read. A job waits for LossGuard::is_checked(),
     /// unless it has a hold. Other work fails with held_back().
     Task<Status> await_check(ShapePtr shape, TokenRange range);
+    /// A following await_check() then knows of every ALTER KEYSPACE before this call. It costs a request.
+    Task<Status> see_primary_schema();
     /// See LossGuard for these two.
     Treatment limit_of(const TableShape& shape, const RowKey& key) const;
     bool holds_back(const OwedResync& row) const;

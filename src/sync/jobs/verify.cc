@@ -193,6 +193,13 @@ Task<Result<Report>> Verify::run(StopSignal& stop) {
     work.report.unequal = work.report.unread > 0 ? read : read & (unequal | of_schemas);
     work.report.unnamed = Extent(std::move(unnamed_)) - work.report.unequal;
     if (work.report.unread == 0) work.report.schema_only = (read & of_schemas & Extent(std::move(compared))) - unequal;
+    // An empty extent must mean that only views differ.
+    if (!work.report.is_clean() && work.report.unequal.empty()) work.report.unequal = read;
+    auto of_views = options_.work;
+    of_views.on_difference = [this] {
+        if (++differing_splits_ == 1 && options_.work.on_difference) options_.work.on_difference();
+    };
+    AWAIT_OK(check_shadow_views(pair_, std::move(of_views), options_.scan, options_.views, &stop, &work.report));
     // A switch may follow at once, and must not show a cell that the verify has ignored.
     const auto ignored_until =
         std::max<Micros>(Seconds(work.report.ignored_until), Micros(options_.interrupted_at) + kExpiryTolerance);

@@ -10,6 +10,7 @@
 #include "runtime/async.h"
 #include "runtime/task.h"
 #include "sync/io/options.h"
+#include "sync/jobs/view_check.h"
 #include "sync/rows/report.h"
 #include "sync/rows/treatment.h"
 #include "sync/scan/progress_meter.h"
@@ -31,6 +32,7 @@ struct VerifyOptions {
     std::int64_t interrupted_at = 0;
     /// Either cluster may be the authority, so a table that only the shadow has is a difference too.
     bool is_primary_unconfirmed = false;
+    WantedViews views = {};
 };
 
 /// A member's part of a verify: the first comparison of one split. It leaves the rows that may differ.

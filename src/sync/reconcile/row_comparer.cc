@@ -260,6 +260,14 @@ Treatment RowComparer::treatment_of(const TableShape& shape, const Suspect& susp
 
 Task<Status> RowComparer::keep_repairable(ShapePtr shape, Suspects suspects) {
     if (fix != Fix::repair || suspects->empty()) co_return ok();
+    const auto loses_values = [&](const Suspect& suspect) {
+        return std::ranges::any_of(differences_of(*shape, suspect),
+                                   [&](const CellDifference& one) { return takes_from_shadow(*shape, one); });
+    };
+    // The read may have met new replicas of which no event has told yet. Held clients must not wait for that question.
+    if (!work.options.under_hold && std::ranges::any_of(*suspects, loses_values)) {
+        AWAIT_OK(work.see_primary_schema());
+    }
     AWAIT_OK(work.await_check(shape, token_span(*suspects)));
     const auto is_held = [&](const Suspect& one) { return work.holds_back(resync_of(*shape, one.key)); };
     if (!work.is_job() && std::ranges::any_of(*suspects, is_held)) co_return fail(held_back(work.pair.primary));

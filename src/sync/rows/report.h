@@ -104,6 +104,8 @@ struct Report {
     Extent undecided;    ///< the part of `unequal` whose differences a pending write or an expiry may explain
     /// Rows of a suspect primary, outside `unequal`, whose differences only entries outside memory can explain.
     Extent unnamed;
+    Extent wrong_views;        ///< of the shadow, that a verify has not found right. They are not in `unequal`.
+    std::string view_problem;  ///< of the first of those, with its remedy
 
     static constexpr std::size_t kMaxSamples = 100;
     /// Whether the rows need no further pass.

@@ -22,6 +22,16 @@ std::vector<const cql::Table*> tables_in_scope(const cql::Schema& schema, const 
     return tables;
 }
 
+std::vector<const cql::Table*> views_in_scope(const cql::Schema& schema, const routing::Scope& scope,
+                                              const routing::TenantColumns& tenant_column) {
+    auto views = schema.tables();
+    std::erase_if(views, [&](const cql::Table* view) {
+        const auto* base = view->is_view ? schema.table(view->keyspace, view->base) : nullptr;
+        return base == nullptr || !routing::is_application_table(schema, *base) || !scope.moves(*base, tenant_column);
+    });
+    return views;
+}
+
 namespace {
 
 /// Why the rows of a compact table cannot be kept equal; empty: they can.

@@ -16,6 +16,10 @@ namespace penumbra::sync {
 std::vector<const cql::Table*> tables_in_scope(const cql::Schema& schema, const routing::Scope& scope,
                                                const routing::TenantColumns& tenant_column);
 
+/// The views of those tables, with the ones behind the indexes of ScyllaDB.
+std::vector<const cql::Table*> views_in_scope(const cql::Schema& schema, const routing::Scope& scope,
+                                              const routing::TenantColumns& tenant_column);
+
 /// Whether indexes and views count. They may be suspended during a copy.
 enum class Derived : std::uint8_t { required, ignored };
 

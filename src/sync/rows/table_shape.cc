@@ -76,7 +76,7 @@ std::optional<std::int64_t> RowImage::newest() const {
 }
 
 Result<ShapePtr> TableShape::make(const cql::Table& table, const cql::Table& other, const routing::Scope& scope,
-                                  const routing::TenantColumns& tenant_column) {
+                                  const routing::TenantColumns& tenant_column, const cql::Table* base) {
     for (const auto* one : {&table, &other}) {
         if (auto problem = cql::mask_problem(*one); !problem.empty()) return fail(Errc::conflict, std::move(problem));
     }
@@ -108,12 +108,14 @@ Result<ShapePtr> TableShape::make(const cql::Table& table, const cql::Table& oth
     shape->tombstone_life_ = other.tombstone_life();
     shape->put_texts_together();
 
-    const auto tenant_key = tenant_column.of(table);
+    const auto& owner = base != nullptr ? *base : table;
+    auto tenant_key = tenant_column.of(owner);
+    if (tenant_key.column != nullptr) tenant_key.column = table.column(tenant_key.column->name);
     const auto* tenant = tenant_key.column;
     shape->separator_ = tenant_key.separator;
     shape->note_cleanups(scope, tenant_key);
     for (const auto& migration : scope.except) {
-        if (!scope.all_tenants() || !migration.moves(table, tenant_column)) continue;
+        if (!scope.all_tenants() || tenant == nullptr || !migration.moves(owner, tenant_column)) continue;
         for (const auto& text : migration.tenants) {
             // Routing also ignores a tenant that is no value of this column.
             if (auto value = cql::from_text(*tenant->type, text)) shape->tenants_.insert(std::move(value).value());

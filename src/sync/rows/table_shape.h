@@ -31,10 +31,11 @@ enum class ElementTimes : std::uint8_t { hidden, shown };
 class TableShape {
   public:
     /// `other` is the table on the other cluster; columns that it lacks or has otherwise are left out (check_schema()
-    /// names them). Errc::conflict when the keys differ.
+    /// names them). Errc::conflict when the keys differ. A view has the tenant column of its `base`.
     static Result<std::shared_ptr<const TableShape>> make(const cql::Table& table, const cql::Table& other,
                                                           const routing::Scope& scope,
-                                                          const routing::TenantColumns& tenant_column);
+                                                          const routing::TenantColumns& tenant_column,
+                                                          const cql::Table* base = nullptr);
 
     const std::string& cql_name() const { return name_; }
     const cql::Table& table() const { return table_; }

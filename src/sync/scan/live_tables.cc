@@ -97,7 +97,9 @@ Task<Result<ShapePtr>> LiveTables::as_of_now(ShapePtr known) {
             if (primary == nullptr && shadow == nullptr) co_return ShapePtr();
             why = difference(primary, shadow);
             if (why.empty()) {
-                CO_TRY(auto shape, TableShape::make(*primary, *shadow, work_.pair.scope, work_.pair.tenant_column));
+                const auto* base = from.value()->table(primary->keyspace, primary->base);
+                CO_TRY(auto shape,
+                       TableShape::make(*primary, *shadow, work_.pair.scope, work_.pair.tenant_column, base));
                 co_return same_columns(*shape, *known) ? known : shape;
             }
             if (give_up.passed(now)) co_return fail(Errc::conflict, "the schemas differ: " + why);
