@@ -164,7 +164,7 @@ class Stand:
         listen, admin = f"{args.network}.9:9042", f"{args.network}.9:9043"
         state = processes.directory / name
         command = [program("penumbra"), "serve", "--source", source, "--target", target, "--listen", listen, "--admin",
-                   admin, "--state", str(state), "--shards", "1", *flags,
+                   admin, "--state", str(state), "--shards", "1", "--expected-clients", "*", *flags,
                    *(f"--{setting}" for setting in args.serve)]
         process = processes.start(name, command, [])
         processes.until(name, process, lambda: "serving" in processes.log_of(name).read_text())

@@ -101,6 +101,8 @@ class Fleet:
                 proxy.fleet_address,
                 "--shards",
                 "1",
+                "--expected-clients",
+                "*",
                 *flags,
             ],
             self.cores,

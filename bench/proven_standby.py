@@ -135,7 +135,9 @@ def proven_standby(options: argparse.Namespace) -> Iterator[Standby]:
         clusters = dict(zip(VERSIONS, pool.map(start, VERSIONS, (1, 1 + MOST_REPLICAS)), strict=True))
     source, target = (cluster.contact_point for cluster in clusters.values())
     with tempfile.TemporaryDirectory(prefix="penumbra-bench-") as home:
-        proxy = Penumbra(Path(home), source, target, ("--tenant-column", "tenant"), f"{options.network}.9")
+        # The continuous verify would count as a cost of each event.
+        flags = ("--tenant-column", "tenant", "--verify.standby-rows-per-second", "0")
+        proxy = Penumbra(Path(home), source, target, flags, f"{options.network}.9")
         try:
             proxy.start().cli("migration", "create", MIGRATION, "--table", f"{KEYSPACE}.*", "--purpose", "standby")
             proxy.cli("run", MIGRATION, "--purpose", "standby", "--preloaded", "--wait", timeout=3600)

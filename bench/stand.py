@@ -288,7 +288,8 @@ stream {{
         process = self.processes.start(
             name,
             [program("penumbra"), "serve", "--source", source or self.source, "--target", target or self.target,
-             "--listen", listen, "--admin", admin, "--state", str(state), "--shards", str(shards), *more],
+             "--listen", listen, "--admin", admin, "--state", str(state), "--shards", str(shards),
+             "--expected-clients", "*", *more],
             self.processes.pinning.proxy if cores is None else cores)
         self.processes.until(name, process, lambda: "serving" in self.processes.log_of(name).read_text())
         penumbra = Penumbra(listen, admin, process.pid)

@@ -198,11 +198,8 @@ Task<Result<cluster::OwnRights>> LiveClusterView::rights(Deadline by) {
 
 Task<cluster::OtherClients> LiveClusterView::other_clients(Nanos max_age, Deadline by) {
     if (clients_read_at_ && Shard::here().now() - *clients_read_at_ < max_age) co_return clients_;
-    std::vector<Endpoint> nodes;
-    if (const auto topology = cluster_.topology()) {
-        for (const auto& node : topology->nodes) nodes.push_back(node.endpoint);
-    }
-    clients_ = co_await cluster::read_other_clients(session_.get(), std::move(nodes), by);
+    clients_ =
+        co_await cluster::read_other_clients(session_.get(), cluster_.topology(), cluster_.options().pool.mark, by);
     clients_read_at_ = Shard::here().now();
     co_return clients_;
 }

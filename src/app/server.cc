@@ -172,10 +172,17 @@ void Server::end_without_state(const Error& why) {
     if (state_lost_) state_lost_();
 }
 
+std::string Server::connection_mark() const {
+    if (place_.etcd) return "etcd:" + place_.etcd->name;
+    // A full disk cannot store a new id, and must not prevent the start.
+    return store_->directory().id().value_or(store_->directory().run());
+}
+
 cluster::ClusterOptions Server::cluster_options(routing::Side side, const std::vector<HostPort>& contacts) {
     const bool is_source = side == routing::Side::source;
     cluster::ClusterOptions options;
     options.pool.cluster = to_string(side);
+    options.pool.mark = connection_mark();
     const auto& user = is_source ? settings_.source_user() : settings_.target_user();
     options.pool.credentials = {user, is_source ? settings_.source_password() : settings_.target_password()};
     options.pool.tls = is_source ? tls_.source : tls_.target;

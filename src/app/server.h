@@ -89,6 +89,8 @@ class Server {
     /// Errc::conflict if it would rename a keyspace that has begun to move.
     Result<cql::KeyspaceMapPtr> keyspace_map();
 
+    /// See cluster::ConnectionOptions::mark. Earlier processes and the other proxies of the state have the same one.
+    std::string connection_mark() const;
     cluster::ClusterOptions cluster_options(routing::Side side, const std::vector<HostPort>& contacts);
 
     /// Hands on the live settings that decide gates and reads.

@@ -74,6 +74,9 @@ void Workflow::apply_settings() {
     allowed_p99_ = settings_.allowed_p99();
     sample_period_ = settings_.sample_period();
     continuous_verify_ = settings_.continuous_verify();
+    constexpr std::uint64_t kStandbyRowBytes = 10 << 10;
+    const auto standby_rows = std::min(settings_.standby_rows(), settings_.idle_rows());
+    standby_budget_->set_limits(standby_rows, std::min(standby_rows, UINT64_MAX / kStandbyRowBytes) * kStandbyRowBytes);
     settings_changed_.notify();
     budget_->set_limits(settings_.background_rows(), settings_.background_bytes().bytes);
     idle_budget_->set_limits(settings_.idle_rows(), 0);
@@ -359,13 +362,14 @@ void Workflow::create_sampler() {
     };
     context.evidence = evidence_;
     context.scanner = work_->scanner;
-    sync::SamplerOptions options{[this] { return sample_period_.load(); },
-                                 [this] { return continuous_verify_.load(); },
-                                 sample_budget_,
-                                 idle_budget_,
-                                 &settings_changed_,
-                                 &coordinator_->replay_scopes_changed(),
-                                 sample_reach_};
+    sync::ContinuousVerifyOptions verify{[this] { return continuous_verify_.load(); }, idle_budget_, standby_budget_};
+    verify.has_backlog = [this](routing::ScopeId id, routing::Side shadow) {
+        return with_.owed.of(shadow, id).entries > coordinator_->options().owed_allowed;
+    };
+    verify.settings_changed = &settings_changed_;
+    verify.scopes_changed = &coordinator_->replay_scopes_changed();
+    sync::SamplerOptions options{[this] { return sample_period_.load(); }, sample_budget_, &settings_changed_,
+                                 sample_reach_, std::move(verify)};
     work_->sampler = std::make_unique<sync::Sampler>(std::move(context), std::move(options));
 }
 

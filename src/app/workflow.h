@@ -157,6 +157,7 @@ class Workflow {
     // Of background reads. Any thread.
     const std::shared_ptr<sync::ReadBudget> budget_ = std::make_shared<sync::ReadBudget>();
     const std::shared_ptr<sync::ReadBudget> idle_budget_ = std::make_shared<sync::ReadBudget>();
+    const std::shared_ptr<sync::ReadBudget> standby_budget_ = std::make_shared<sync::ReadBudget>();
     const std::shared_ptr<sync::ReadBudget> sample_budget_ = std::make_shared<sync::ReadBudget>();
     const std::shared_ptr<sync::SampleReach> sample_reach_ = std::make_shared<sync::SampleReach>();
     std::atomic<Nanos> sample_period_{Nanos{0}};

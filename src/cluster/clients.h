@@ -1,30 +1,34 @@
 #pragma once
 
+#include <cstdint>
 #include <map>
 #include <string>
 #include <vector>
 
+#include "cluster/client_name.h"
 #include "cluster/session.h"
+#include "cluster/topology.h"
 
 namespace penumbra::cluster {
 
-struct ClientName {
-    std::string user;
-    std::string address;
-    std::string driver;
-    auto operator<=>(const ClientName&) const = default;
-
-    /// `pattern` is a user, an address or a driver, or USER@ADDRESS. It may contain `*`.
-    bool matches(const std::string& pattern) const;
-};
-
 struct OtherClients {
+    /// What the list lacks, the gravest last.
+    enum class Gap : std::uint8_t {
+        none,
+        nodes,       ///< some have not answered
+        datacenter,  ///< none of its nodes has answered
+        refused,     ///< a node lacks the table, or does not let Penumbra read it
+    };
+
     std::map<ClientName, std::size_t> connections;
-    std::string problem;  ///< why the list may be incomplete; empty if every node answered
+    std::size_t listed = 0;  ///< all connections, with Penumbra's own
+    Gap gap = Gap::none;
+    std::string problem;  ///< the cause of the gap
 };
 
-/// Asks each node for its connections, and leaves out those of Penumbra.
-Task<OtherClients> read_other_clients(Session* session, std::vector<Endpoint> nodes, Deadline by);
+/// Asks each node for its connections. It leaves out those of Penumbra's commands, and those with this
+/// ConnectionOptions::mark.
+Task<OtherClients> read_other_clients(Session* session, TopologyPtr topology, std::string own_mark, Deadline by);
 
 /// Runs a SELECT of a table that describes one node.
 Task<Result<cql::Rows>> read_on_node(Session* session, Endpoint node, std::string select, Deadline by);

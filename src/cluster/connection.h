@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/result.h"
+#include "cluster/client_name.h"
 #include "cluster/identity.h"
 #include "cluster/link.h"
 #include "cluster/request.h"
@@ -50,6 +51,8 @@ struct ConnectionOptions {
     std::optional<NodeRoute> route = std::nullopt;
     Resolver* resolver = nullptr;  ///< required with `route`
     StartupOptions startup = {};
+    /// Sent as the driver's version. In a node's list of clients it tells the processes of one state from all others.
+    std::string mark = std::string(kCommandMark);
     bool has_certificate = false;  ///< `tls` presents one, from which a node may take the role
     bool is_for_client = false;    ///< `login` is an application's, so the node must check it
     /// The cluster's names for keyspaces; null if they are the applications'. Nothing above the connection sees them.

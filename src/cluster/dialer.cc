@@ -99,6 +99,7 @@ Task<Result<std::unique_ptr<Connection>>> Dialer::open(Node to, TopologyPtr memb
     options.tls = options_.pool.tls;
     options.has_certificate = options_.pool.has_certificate;
     options.keyspace_map = options_.pool.keyspace_map;
+    options.mark = options_.pool.mark;
     if (options_.probe_interval > Nanos(0)) options.heartbeat = Link::kFarHeartbeat;  // it must not miss events
     if (!options_.pool.credentials.empty()) options.login = plain_login(options_.pool.credentials);
     const auto by = Deadline::in(Shard::here().clock(), options_.pool.connect_timeout);

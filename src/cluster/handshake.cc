@@ -103,7 +103,7 @@ Task<Status> Connection::start_up(Deadline by) {
     CO_TRY(auto supported, read_supported(offer));
     supported_ = std::move(supported);
 
-    cql::StringPairs startup{{"CQL_VERSION", "3.0.0"}, {"DRIVER_NAME", "Penumbra"}};
+    cql::StringPairs startup{{"CQL_VERSION", "3.0.0"}, {"DRIVER_NAME", kDriverName}, {"DRIVER_VERSION", options_.mark}};
     startup.insert(startup.end(), options_.startup.begin(), options_.startup.end());
     tablets_ = supported_.tablets_routing;
     if (tablets_) startup.emplace_back("TABLETS_ROUTING_V1", "");

@@ -72,6 +72,7 @@ ConnectionOptions Pool::connection_options(const GroupKey& key, const Endpoint& 
     options.keyspace = key.keyspace;
     options.keyspace_map = options_.keyspace_map;
     options.startup = key.startup;
+    options.mark = options_.mark;
     options.max_in_flight = options_.max_in_flight;
     options.max_unsent = options_.max_unsent;
     const bool is_far = options_.link->is_far();

@@ -47,6 +47,7 @@ struct PoolOptions {
     bool checks_membership = false;                    ///< see ConnectionOptions::member_of
     Resolver* resolver = nullptr;                      ///< required if a node has a route; outlives the pool
     cql::KeyspaceMapPtr keyspace_map = nullptr;        ///< see ConnectionOptions
+    std::string mark = std::string(kCommandMark);      ///< see ConnectionOptions
     std::shared_ptr<Link> link = std::make_shared<Link>();
     /// Set for the pools of background work. They meter their bytes, and use this compression to a far cluster.
     std::optional<cql::Compression> background = std::nullopt;

@@ -70,6 +70,7 @@ Task<Status> Coordinator::start() {
     queue_.gate.spawn(follow_health(this));
     queue_.gate.spawn(measure(this));
     queue_.gate.spawn(watch_clusters(this));
+    queue_.gate.spawn(clients_.run(&stop_watching_));
     queue_.gate.spawn(SchemaAdjuster::watch(&adjuster_, &stop_watching_));
     log_.info("state loaded", {kv("migrations", book_.all().size()), kv("epoch", book_.epoch),
                                kv("default_phase", options_.default_phase)});
@@ -195,6 +196,13 @@ void Coordinator::follow_proof(routing::ScopeId scope) {
     replay_scopes_.update(migration, options_.tenant_column);
     if (router.closures().unconfirmed.contains(scope) && !migration.sync.is_unconfirmed && !queue_.gate.is_closed())
         queue_.gate.spawn(routes_.publish(scope));
+}
+
+Task<void> Coordinator::stop_own_job(routing::ScopeId scope) {
+    const auto job = jobs_.running(scope);
+    if (!job || !lifecycle_.has_started(*job)) co_return;
+    const auto stopped = co_await jobs_.stop(scope, Deadline::in(Shard::here().clock(), options_.probe_timeout));
+    if (!stopped) log_.warn("a verify that is no longer needed is slow to stop", {kv("error", stopped.error())});
 }
 
 bool Coordinator::may_sample(routing::ScopeId id, const sync::ReplayScope& scope) const {

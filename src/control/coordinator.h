@@ -93,9 +93,7 @@ class Coordinator {
     // See SourceCheck, Preflight and GateFacts.
     Task<FinishReport> finish() { return source_check_.finish(routes_.router()); }
     Task<Result<std::vector<Finding>>> preflight();
-    Task<ClientsOfClusters> other_clients(Nanos max_age, Nanos timeout) {
-        return facts_.other_clients(max_age, timeout);
-    }
+    Task<ClientsOfClusters> other_clients(Nanos max_age, Nanos timeout) { return clients_.read(max_age, timeout); }
     const GateFacts& facts() const { return facts_; }
 
     // See AuditLog.
@@ -136,6 +134,7 @@ class Coordinator {
     void set_gate_choices(UnmergeableReads reads, std::vector<std::string> expected_clients) {
         options_.unmergeable_reads = reads;
         options_.expected_clients = std::move(expected_clients);
+        clients_.see_setting();
     }
     const Surroundings& surroundings() const { return surroundings_; }
 
@@ -172,6 +171,8 @@ class Coordinator {
     /// becomes a rest if named tenants have rows in one of its tables.
     Task<Status> keep_shared_tables();
     void follow_proof(routing::ScopeId scope);
+    /// See ClientWatch::StopOwnJob.
+    Task<void> stop_own_job(routing::ScopeId scope);
     Task<void> close_unbuilt(routing::Side to, std::vector<routing::ScopeId> arriving);
     /// Stores what the Book has noted. The next call tries again after a failure.
     Task<void> flush();
@@ -236,9 +237,11 @@ class Coordinator {
     SchemaAdjuster adjuster_{book_, surroundings_, options_.default_phase, options_.tenant_column};
     TableCloser closer_{options_, surroundings_, book_, adjuster_};
     ClusterLifecycle lifecycle_{*this, book_, jobs_, queue_.turns};
+    ClientWatch clients_{book_, surroundings_.source, surroundings_.target, options_.expected_clients,
+                         [this](routing::ScopeId scope) { return stop_own_job(scope); }};
     GateFacts facts_{options_,    surroundings_, book_,
                      jobs_,       health_,       adjuster_,
-                     ended_rows_, routes_,       {restarts_, losses_, tables_, lifecycle_}};
+                     ended_rows_, routes_,       {restarts_, losses_, tables_, lifecycle_, clients_}};
     ReadinessWatch readiness_watch_{options_, surroundings_, book_, adjuster_, facts_, takeovers_};
     Preflight preflight_{options_, surroundings_, book_, adjuster_, facts_, state_watch_};
     SourceCheck source_check_{options_, surroundings_, book_, adjuster_, audit_};

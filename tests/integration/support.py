@@ -218,6 +218,7 @@ class Penumbra:
         self.contact_point = f"{address}:9042"
         self.admin = f"{address}:8080"
         self.flags = flags
+        self.expects_everyone = True         # Tests read the clusters directly. A later flag overrides this.
         self._source, self._target = source, target
         self._environment = environment or {}
         self._process: subprocess.Popen[bytes] | None = None
@@ -229,8 +230,10 @@ class Penumbra:
         return self._process.pid
 
     def serve_flags(self) -> list[str]:
+        # An earlier release does not require the setting, and the first one lacks it.
+        expected = ["--expected-clients", "*"] if self.expects_everyone and self.program is None else []
         return ["--source", self._source, "--target", self._target, "--listen", self.contact_point,
-                "--admin", self.admin, "--state", str(self.state), *self.flags]
+                "--admin", self.admin, "--state", str(self.state), *expected, *self.flags]
 
     def start(self, within: float = 30.0) -> Penumbra:
         """Returns when the admin address answers; a process that ends before that fails the test, with what it said."""

@@ -14,7 +14,9 @@ def test_status_lists_other_clients(penumbra) -> None:
         found = [one for side in ("source", "target") for one in clusters[side]["other_clients"]["connected"]]
         return {("Python" in one["driver"], one["expected"]) for one in found}
 
-    process = penumbra()
+    process = penumbra(start=False)
+    process.expects_everyone = False
+    process.start()
     assert drivers() == {(True, False)}
     restart_with(process, "--expected-clients", "*Python*")
     assert drivers() == {(True, True)}

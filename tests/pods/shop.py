@@ -26,8 +26,9 @@ LOGIN = PlainTextAuthProvider("cassandra", "cassandra")
 CHART = "deploy/helm/penumbra"
 UPGRADE = f"helm upgrade penumbra {CHART} -n shop --reset-then-reuse-values"
 CHECK = "app.kubernetes.io/name=penumbra-check"
-# What a node of two cores requires, and shorter waits.
+# What a node of two cores requires, and shorter waits. The tests read the clusters directly.
 SMALL = {"resources": {"requests": {"cpu": "50m", "memory": "64Mi"}},
+         "settings": {"expected-clients": ["*Python*"]},
          "drain": {"delaySeconds": 1, "staggerSeconds": 5}}
 
 

@@ -151,7 +151,7 @@ def test_manifests_converge_with_tls_and_any_user(shop: Shop, application: Calla
 
 def test_a_fleet_of_the_released_chart_is_upgraded(shop: Shop, application: Callable[..., Application]) -> None:
     shop.sh(f"mkdir released; git -C {ROOT} archive 2beddf71 {CHART} | tar x -C released")
-    small = {"resources": SMALL["resources"],
+    small = {"resources": SMALL["resources"], "settings": SMALL["settings"],
              "metrics": {"serviceMonitor": {"enabled": False}, "rules": {"enabled": False}},
              "image": {"repository": REPOSITORY, "tag": RELEASED_TAG if os.environ.get("PENUMBRA_BIN_BEFORE") else TAG}}
     shop.sh(f"helm install penumbra released/{CHART} -n shop {FLEET} "

@@ -167,7 +167,8 @@ class Penumbra:
         self._progress.write_text("")
         command = [str(self._binary), "serve", "--source", f"{self._places.source}:9042", "--target",
                    f"{self._places.target}:9042", "--listen", self.contact_point, "--admin", self.admin,
-                   "--state", str(state), "--tenant-column", TENANT_COLUMN, *self._flags]
+                   "--state", str(state), "--tenant-column", TENANT_COLUMN,
+                   "--expected-clients", "*Python*", *self._flags]  # cqlsh may look at each cluster
         self._process = start(command, self.log)
 
         def ready() -> bool:

@@ -63,7 +63,7 @@ std::string remedy_of(const control::GateResult& closed, const control::ChangeRe
             // Each cause has its own remedy, and the detail names it.
             return "do what the gate ttls_known says";
         case MoveGate::other_clients:
-            return {};
+            return "disconnect these clients, or add those that write no shadowed row to the setting expected-clients";
         case MoveGate::reads_mergeable:
             return "restrict these reads to one tenant, or set unmergeable-reads";
         case MoveGate::users_ready:

@@ -294,8 +294,9 @@ struct Settings {
     config::Setting<std::vector<std::string>> expected_clients{
         registry,
         "expected-clients",
-        "Clients that may connect to the clusters directly, such as backup agents: USER, ADDRESS, USER@ADDRESS or a "
-        "driver's name, with * as a wildcard.",
+        "Clients that connect to a cluster directly and write no shadowed row, such as backup agents: USER, ADDRESS, "
+        "USER@ADDRESS or a driver's name, with * as a wildcard. Any other client prevents a switch and a safe "
+        "failover.",
         {},
         {.live = true}};
     config::Setting<std::vector<std::string>> accept_new_rights{
@@ -492,9 +493,16 @@ struct Settings {
     config::Setting<Nanos> continuous_verify{registry,
                                              "verify.continuous",
                                              "Compare each copied migration once in this time, as far as "
-                                             "background.idle-rows-per-second allows. 0s turns it off.",
+                                             "background.idle-rows-per-second allows. 0s: only the standbys.",
                                              0s,
                                              {.live = true}};
+    config::Setting<std::uint64_t> standby_rows{
+        registry,
+        "verify.standby-rows-per-second",
+        "Maximum rows per second that the continuous verify reads from each "
+        "cluster while verify.continuous is 0s, for all standbys together. 0 turns it off.",
+        100,
+        {.live = true}};
 
   private:
     Group state_in_etcd_{registry, "State in etcd"};

@@ -426,7 +426,7 @@ const VerbRow kVerbs[] = {
      "Make the surviving cluster the primary, in one step",
      "It works from any shadowed phase, never waits for the lost cluster, and does not prompt.\n"
      "--to target ends in target_primary, --to source in shadow_sync. Each migration gets a verdict:\n"
-     "  safe        the survivor has every acknowledged write\n"
+     "  safe        the survivor has every write that Penumbra acknowledged\n"
      "  pending     the survivor gets the missing writes from the journal first\n"
      "  at risk     some writes cannot be applied exactly; `penumbra at-risk list` has their keys afterwards\n"
      "  unknown     Penumbra cannot tell whether the survivor has every write\n"

@@ -184,15 +184,6 @@ Task<Facts> GateFacts::gather_and_sample(Migration migration, Move move, sync::S
     co_return facts;
 }
 
-Task<ClientsOfClusters> GateFacts::other_clients(Nanos max_age, Nanos timeout) {
-    const auto by = Deadline::in(Shard::here().clock(), timeout);
-    std::vector<Task<cluster::OtherClients>> reads;
-    reads.push_back(surroundings_.source.other_clients(max_age, by));
-    reads.push_back(surroundings_.target.other_clients(max_age, by));
-    auto clients = co_await when_all(std::move(reads));
-    co_return ClientsOfClusters{std::move(clients[0]), std::move(clients[1])};
-}
-
 std::vector<GateResult> GateFacts::evidence_gates(const Migration& migration, const Tables& tables, Side next_primary,
                                                   const sync::Observations::Seen& seen) const {
     const auto conditional = surroundings_.readiness ? surroundings_.readiness->with_conditions(tables) : Tables();
@@ -221,8 +212,11 @@ Task<std::vector<GateResult>> GateFacts::decide_data_gates(Migration migration, 
     gates.push_back(uncompared_table_gate(migration, surroundings_.schemas(), options_.tenant_column)
                         .value_or(compared_gate(migration, source_is_up)));
     if (std::ranges::count(gates_of(move), MoveGate::other_clients) > 0) {
-        const auto clients = co_await other_clients(Nanos(0), options_.probe_timeout / 4);
-        gates.push_back(clients_gate(unexpected_clients(clients, options_.expected_clients)));
+        const auto listed = co_await proof_.clients.check(options_.probe_timeout / 2);
+        const auto* latest = book_.find(migration.id);
+        auto gate = clients_gate(latest ? latest->sync : migration.sync);
+        if (gate.passed && !listed) gate = {gate.gate, false, listed.error().what + ". Try again", Remedy::in_detail};
+        gates.push_back(std::move(gate));
     }
     const auto target = surroundings_.target.schema();
     const auto source = surroundings_.any_schema();

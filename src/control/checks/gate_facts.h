@@ -7,6 +7,7 @@
 #include "control/failover/health_monitor.h"
 #include "control/model/lifetimes.h"
 #include "control/model/workflow.h"
+#include "control/monitors/client_watch.h"
 #include "control/monitors/restart_watch.h"
 #include "control/route_publisher.h"
 #include "control/schema_adjuster.h"
@@ -22,6 +23,7 @@ class GateFacts {
         LossWatch& losses;
         TableWatch& tables;
         const ClusterLifecycle& lifecycle;
+        ClientWatch& clients;
     };
 
     GateFacts(const CoordinatorOptions& options, const Surroundings& surroundings, const Book& book, Jobs& jobs,
@@ -51,8 +53,7 @@ class GateFacts {
     /// lifetimes_over, if only that cluster were left. It requires only its schema.
     GateResult lifetimes_on(const Migration& migration, routing::Side survivor) const;
     Task<std::vector<GateResult>> decide_readiness(routing::Side next_primary, Tables tables, bool both_answer);
-    /// See ClusterView::other_clients().
-    Task<ClientsOfClusters> other_clients(Nanos max_age, Nanos timeout);
+    ClientWatch& clients() const { return proof_.clients; }
 
   private:
     Task<std::vector<GateResult>> decide_data_gates(Migration migration, Move move, bool source_is_up);

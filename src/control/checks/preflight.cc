@@ -349,10 +349,16 @@ Task<std::vector<Finding>> Preflight::run(std::optional<routing::Side> retired) 
         if (findings.back().verdict == Verdict::good && !short_gc_grace(moving.now, *target).empty())
             findings.back().verdict = Verdict::advice;
     }
-    const auto clients = co_await facts_.other_clients(Nanos(0), options_.probe_timeout);
+    const auto clients = co_await facts_.clients().read(Nanos(0), options_.probe_timeout);
     const auto unexpected = unexpected_clients(clients, options_.expected_clients);
-    findings.push_back(
-        {"other_clients", unexpected.empty() ? Verdict::good : Verdict::advice, clients_gate(unexpected).detail});
+    findings.push_back({"other_clients", Verdict::good, clients_gate({}).detail});
+    if (!unexpected.empty()) {
+        findings.back().verdict = Verdict::advice;
+        findings.back().detail = fmt::format(
+            "clients that bypass Penumbra: {}. Before a switch, point writers at Penumbra, and add the others to "
+            "expected-clients",
+            first_items(unexpected));
+    }
     // The read of the clients has dialled every node.
     auto advice_on_clusters = co_await advise_on_clusters();
     std::ranges::move(advice_on_clusters, std::back_inserter(findings));

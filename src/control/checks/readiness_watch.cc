@@ -335,6 +335,8 @@ Task<std::vector<NewRight>> ReadinessWatch::refresh(Side shadow, bool is_dry_run
     const auto hold = gate_.try_hold();
     std::vector<NewRight> gained;
     if (!hold || !with_.readiness) co_return gained;
+    // The last lists stand if a cluster is silent, because the primary may be lost without being down yet.
+    std::ignore = co_await facts_.clients().check(Millis(250));
     if (with_.cluster(routing::other(shadow)).is_up() && (is_dry_run || has_outdated())) {
         const auto wanted = wanted_pass_ = passes_begun_ + 1;
         changed_.notify();

@@ -190,6 +190,7 @@ Task<Status> FencedChange::carry_out(ScopeId scope, Move move, bool force, Switc
     if (held && move.changes_primary() && !force) {
         const auto& migration = *book_.find(scope);
         held = check_slow_clocks(migration, move, surroundings_.evidence, *report);
+        if (held) held = require(clients_gate(migration.sync), migration, move, *report);
         // A resync of the drain may have had to guess the TTL of an element.
         if (held) held = require(facts_.ttls_on(migration, routing::primary_of(move.to)), migration, move, *report);
         if (!held) co_await surroundings_.data_plane.release(scope);

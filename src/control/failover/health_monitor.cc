@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "control/model/data_gates.h"
 #include "control/model/lifetimes.h"
 #include "control/model/workflow.h"
 #include "sync/pending/at_risk_log.h"
@@ -15,6 +16,15 @@ namespace {
 proxy::ScopeErrors errors_of(const std::map<routing::ScopeId, proxy::ScopeErrors>& all, routing::ScopeId scope) {
     const auto found = all.find(scope);
     return found == all.end() ? proxy::ScopeErrors() : found->second;
+}
+
+/// A connected client is an obstacle at once, and also while no assessment can be made.
+TakeoverPtr with_bypass(TakeoverPtr assessed, const SyncRecord& record) {
+    if (std::ranges::none_of(record.bypasses, &Bypass::is_connected)) return assessed;
+    auto gate = clients_gate(record);
+    auto takeover = assessed ? *assessed : Takeover();
+    takeover.obstacles.push_back({std::string(to_string(gate.gate)), std::move(gate.detail)});
+    return std::make_shared<const Takeover>(std::move(takeover));
 }
 
 void collect_takeover(const Migration& migration, const Health& health, metrics::MetricWriter& out) {
@@ -65,6 +75,7 @@ HealthFacts HealthMonitor::facts_of(const Migration& migration) const {
             facts.lost_ttls = std::max<std::uint64_t>(with_.owed.key_only_ends().lost(migration.id), 1);
         facts.overdue_expiry = overdue_expiry(migration, with_.evidence, facts.now);
         if (with_.readiness) facts.takeover = takeover_of(migration, takeovers_.last(migration.id));
+        facts.takeover = with_bypass(std::move(facts.takeover), migration.sync);
         if (facts.takeover && !with_.cluster(routing::primary_of(migration.phase)).schema())
             facts.last_schema_difference = facts.takeover->detail_of(to_string(MoveGate::schemas_agree));
     }

@@ -103,32 +103,30 @@ GateResult future_cells_gate(const Tables& tables, const Tables& conditional, co
             fmt::format("cells from the future are in {}, where no conditional write was seen", first_items(others))};
 }
 
-bool is_expected(const cluster::ClientName& client, const std::vector<std::string>& patterns) {
-    return std::ranges::any_of(patterns, [&](const auto& pattern) { return client.matches(pattern); });
-}
-
 std::vector<std::string> unexpected_clients(const ClientsOfClusters& clients,
                                             const std::vector<std::string>& expected) {
     std::vector<std::string> found;
     for (const auto side : routing::kSides) {
         const auto& cluster = clients[static_cast<std::size_t>(side)];
-        if (!cluster.problem.empty())
-            found.push_back(fmt::format("unknown on the {} ({})", routing::to_string(side), cluster.problem));
+        if (!cluster.problem.empty() && !is_expected(hidden_clients_of(side), expected))
+            found.push_back(fmt::format("unknown on the {0} ({1}; the pattern unknown@{0} vouches for them)",
+                                        routing::to_string(side), cluster.problem));
         for (const auto& [client, count] : cluster.connections) {
             if (!is_expected(client, expected))
-                found.push_back(fmt::format("{}@{} ({}) on the {}", client.user, client.address, client.driver,
-                                            routing::to_string(side)));
+                found.push_back(fmt::format("{} on the {}", to_text(client), routing::to_string(side)));
         }
     }
     return found;
 }
 
-GateResult clients_gate(const std::vector<std::string>& unexpected) {
-    if (unexpected.empty()) return {MoveGate::other_clients, true, "no unexpected client is connected to a cluster"};
-    return {MoveGate::other_clients, true,
-            fmt::format(
-                "clients that bypass Penumbra: {}. Point writers at Penumbra, and list the others in expected-clients",
-                first_items(unexpected))};
+GateResult clients_gate(const SyncRecord& record) {
+    std::vector<std::string> problems;
+    for (const auto side : routing::kSides) {
+        const auto& bypass = record.bypass_of(side);
+        if (bypass.is_connected) problems.push_back(describe_bypass(bypass.clients, side));
+    }
+    if (problems.empty()) return {MoveGate::other_clients, true, "no unexpected client is connected to a cluster"};
+    return {MoveGate::other_clients, false, first_items(problems)};
 }
 
 bool is_freshly_compared(const Migration& migration, WallMicros now) {

@@ -31,10 +31,10 @@ GateResult reads_gate(const Tables& tables, const sync::Observations::Seen& seen
 
 /// By Side.
 using ClientsOfClusters = std::array<cluster::OtherClients, 2>;
-bool is_expected(const cluster::ClientName& client, const std::vector<std::string>& patterns);
-/// Describes each client that is not expected, and each cluster that cannot list its clients.
+/// Describes each client that is not expected, and each cluster whose list is incomplete.
 std::vector<std::string> unexpected_clients(const ClientsOfClusters& clients, const std::vector<std::string>& expected);
-GateResult clients_gate(const std::vector<std::string>& unexpected);
+/// It is closed while such a client is connected. The doubt that follows closes other gates.
+GateResult clients_gate(const SyncRecord& record);
 
 /// Whether a clean verify started after the switch and is still current. It is current for as long as it took: a
 /// repeat would then prove no more.

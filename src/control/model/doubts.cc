@@ -11,7 +11,7 @@ void Doubts::add(Doubt doubt) {
     if (doubt.rows.empty()) return;
     const auto kind_of = [](const Doubt& one) {
         return std::tuple(one.cause, one.is_sample, one.precedes_verify, one.is_of_replicas, one.is_of_old_rows,
-                          one.needs_operator);
+                          one.needs_operator, one.is_of_clients);
     };
     const auto place = std::ranges::lower_bound(list_, kind_of(doubt), {}, kind_of);
     if (place == list_.end() || kind_of(*place) != kind_of(doubt)) {

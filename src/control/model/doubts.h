@@ -35,6 +35,8 @@ struct Doubt {
     bool is_of_old_rows = false;
     /// Reads do not repair these replicas. Only a verify that an operator has started counts against the doubt.
     bool needs_operator = false;
+    /// Only SyncRecord::bypasses have caused it, so it ends when the operator has listed those clients.
+    bool is_of_clients = false;
 
     bool leaves_shadow_whole() const { return cause >= Cause::primary_lost; }
     bool operator==(const Doubt&) const = default;

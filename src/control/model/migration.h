@@ -13,6 +13,7 @@
 #include "base/clock.h"
 #include "base/result.h"
 #include "base/strong.h"
+#include "control/model/bypass.h"
 #include "control/model/doubts.h"
 #include "routing/phase.h"
 #include "routing/router.h"
@@ -117,7 +118,9 @@ struct SyncRecord {
     sync::Divergence divergence = {};  ///< what the last verify found in the rows of a suspect primary
     /// Only in source_only. Single replicas of the target may keep rows of an earlier attempt, which a quorum misses.
     bool has_uneven_replicas = false;
+    std::array<Bypass, 2> bypasses = {};  ///< by Side
 
+    const Bypass& bypass_of(routing::Side side) const { return bypasses[static_cast<std::size_t>(side)]; }
     /// The clusters may differ for a reason that Penumbra resolves by itself.
     bool is_in_doubt() const { return doubts.open() != nullptr; }
     bool has_differences() const { return doubts.find({Doubt::Cause::differs}) != nullptr; }
@@ -173,6 +176,11 @@ struct Migration {
 /// Whether it is a standby whose primary is the source. It requires no way back after a failover.
 inline bool has_standby_target(const Migration& migration) {
     return migration.purpose == Purpose::standby && migration.phase == routing::Phase::shadow_sync;
+}
+
+/// Whether a client of the shadow may have made writes of which the shadow has the only copy.
+inline bool is_shadow_bypassed(const Migration& migration) {
+    return !migration.sync.bypass_of(routing::other(routing::primary_of(migration.phase))).clients.empty();
 }
 
 /// What a cell gets for a write time where the cluster does not tell (see sync::Pair): one second before shadowing

@@ -196,6 +196,41 @@ class Transition {
 
     void operator()(const event::TableChanged& change) { doubt(Cause::unknown, change.why, change.rows); }
 
+    void operator()(const event::ClientsSeen& seen) {
+        if (!is_shadowed()) return;
+        auto& bypass = sync_.bypasses[static_cast<std::size_t>(seen.side)];
+        add_clients(bypass.clients, seen.connected);
+        if (!std::exchange(bypass.is_connected, !seen.connected.empty()) || bypass.is_connected) return;
+        // The applications see the writes of the primary's client, so a repair may bring them to the shadow.
+        doubt({.cause = seen.side == primary() && !sync_.is_partial ? Cause::unknown : Cause::unexplained,
+               .why = fmt::format("{} may have written to the {} directly", to_text(bypass.clients),
+                                  routing::to_string(seen.side)),
+               .is_of_clients = true});
+    }
+
+    void operator()(const event::ClientsListed& listed) {
+        for (auto& bypass : sync_.bypasses) {
+            std::erase_if(bypass.clients, [&](const auto& client) { return is_expected(client, listed.patterns); });
+            bypass.is_connected &= !bypass.clients.empty();
+        }
+        if (is_bypassed() || std::ranges::none_of(sync_.doubts, &Doubt::is_of_clients)) return;
+        const bool is_running = verify_.state == VerifyState::running;
+        sync_.doubts.update([&](Doubt& one) {
+            if (!one.is_of_clients) return;
+            // That verify goes on reading every row.
+            if (is_running && one.precedes_verify && one.rows.is_all()) sync_.verifies_doubts_only = false;
+            one.rows = Extent();
+        });
+        settle_proof();
+        if (!sync_.doubts.empty() || sync_.is_partial || !sync_.full_verify) return;
+        prove(true);
+        verify_.outdated.clear();
+        // A verify that was stopped has found nothing, so the one before it counts again.
+        const auto& last = *sync_.full_verify;
+        if (verify_.state == VerifyState::failed && verify_.differences == 0)
+            verify_ = {VerifyState::clean, last.rows, 0, last.started_at, last.finished_at};
+    }
+
     void operator()(const event::WriterDied& death) {
         if (!is_shadowed() || death.rows.empty()) return;
         doubt(Cause::in_flight, death.why, death.rows);
@@ -264,6 +299,9 @@ class Transition {
   private:
     bool is_shadowed() const { return routing::is_shadowed(migration_.phase); }
     Side primary() const { return routing::primary_of(migration_.phase); }
+    bool is_bypassed() const {
+        return std::ranges::any_of(sync_.bypasses, [](const Bypass& one) { return !one.clients.empty(); });
+    }
 
     void enter(Phase to) {
         const auto from = std::exchange(migration_.phase, to);
@@ -317,7 +355,8 @@ class Transition {
     void end_shadowing() {
         const bool is_complete = migration_.phase == Phase::target_only;
         // The source's own rows are the differences of a forced `complete`.
-        const bool had_differences = sync_.has_differences() || sync_.doubts.find({Cause::unexplained}) != nullptr;
+        const bool had_differences = sync_.has_differences() || sync_.doubts.find({Cause::unexplained}) != nullptr ||
+                                     !sync_.bypass_of(Side::source).clients.empty();
         sync_ = {.cleaned_at = is_complete ? sync_.cleaned_at : 0,
                  .has_only_copy = sync_.has_only_copy || sync_.is_primary_suspect() || (is_complete && had_differences),
                  .is_unconfirmed = sync_.is_unconfirmed,
@@ -428,6 +467,10 @@ class Transition {
 
     /// Equal clusters also confirm the phase: either of them has every row.
     void prove(bool keeps_only_copy) {
+        auto bypasses = std::move(sync_.bypasses);
+        for (auto& bypass : bypasses) {
+            if (!bypass.is_connected) bypass.clients.clear();
+        }
         sync_ = {.full_verify = std::move(sync_.full_verify),
                  .verifies_doubts_only = sync_.verifies_doubts_only,
                  .failed_over_at = sync_.failed_over_at,
@@ -436,7 +479,8 @@ class Transition {
                  .proven_at = sync_.proven_at.value_or(now_),
                  .has_only_copy = sync_.has_only_copy && keeps_only_copy,
                  .switched_at = sync_.switched_at,
-                 .was_failover = sync_.was_failover};
+                 .was_failover = sync_.was_failover,
+                 .bypasses = std::move(bypasses)};
     }
 
     Migration& migration_;

@@ -12,7 +12,7 @@
 ///                             ↑──────────an event, for its rows──────────┘
 ///
 /// Invariants:
-/// - only a verify removes rows from a doubt, and a copy never does;
+/// - only a verify removes rows from a doubt, and a copy never does. ClientsListed withdraws a doubt's reason;
 /// - a verify counts only against doubts that came up before it began, so the order of events decides and not the
 /// clocks;
 /// - a migration that is not shadowed has neither proof nor doubt.
@@ -122,6 +122,17 @@ struct TableChanged {
     sync::Extent rows = sync::Extent::all();
 };
 
+/// A cluster has listed its clients. Their departure puts every row in doubt: an earlier verify would prove nothing.
+struct ClientsSeen {
+    routing::Side side = routing::Side::source;
+    ClientNames connected = {};  ///< those that are not expected
+};
+
+/// The operator vouches for the clients that match, also for what they have done.
+struct ClientsListed {
+    std::vector<std::string> patterns;
+};
+
 /// A process ended while a write may have been on one cluster only. That write was not acknowledged.
 struct WriterDied {
     std::string why;
@@ -169,10 +180,10 @@ struct PurposeChanged {
 
 using Event = std::variant<event::PhaseChanged, event::HoldMeasured, event::FailedOver, event::PromotionEnded,
                            event::CopyBegan, event::CopyEnded, event::VerifyBegan, event::VerifyEnded,
-                           event::DifferencesSeen, event::ReplicasLackRows, event::ReplicasLost,
-                           event::ShadowRingChanged, event::TableChanged, event::WriterDied, event::JournalLost,
-                           event::WritesLost, event::ClusterRestarted, event::ClusterRebuilt, event::StateRestored,
-                           event::PhaseConfirmed, event::PurposeChanged, event::FailoverEnded>;
+                           event::DifferencesSeen, event::ReplicasLackRows, event::ReplicasLost, event::ClientsSeen,
+                           event::ClientsListed, event::ShadowRingChanged, event::TableChanged, event::WriterDied,
+                           event::JournalLost, event::WritesLost, event::ClusterRestarted, event::ClusterRebuilt,
+                           event::StateRestored, event::PhaseConfirmed, event::PurposeChanged, event::FailoverEnded>;
 
 /// The only function that changes a migration's phase, its records of jobs, or its SyncRecord.
 void apply(Migration& migration, const Event& event, WallMicros now);

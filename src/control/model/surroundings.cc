@@ -333,7 +333,11 @@ std::unique_ptr<Mover> make_sync_mover(const MoverOrder& order, const std::vecto
             // The target may have rows from an earlier attempt. The source had no rows of its own at the switch.
             verify.work.newer_since = forward && !has_only_copy ? order.migration.shadow_since.value_or(0)
                                                                 : std::numeric_limits<std::int64_t>::min();
-            verify.treatment_of = std::bind_front(treatment_of, sync, order.mandate);
+            verify.treatment_of = [record = sync, mandate = order.mandate,
+                                   most = limit_for_clients(order.migration, order.mandate)](
+                                      const sync::Extent::TableName& table, cql::Token token) {
+                return std::min(most, treatment_of(record, mandate, table, token));
+            };
             verify.work.saves_additions = true;
             verify.work.has_only_tombstones = has_only_copy;
             verify.repair = order.repair ? sync::Repair::yes : sync::Repair::no;

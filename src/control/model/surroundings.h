@@ -123,7 +123,7 @@ class ClusterView {
     virtual Task<std::vector<std::string>> versions(Deadline by) = 0;
     /// What our own user may do there.
     virtual Task<Result<cluster::OwnRights>> rights(Deadline by) = 0;
-    /// The connections that are not Penumbra's, as of `max_age` ago or later.
+    /// The connections that are not of this state or of a command, as of `max_age` ago or later.
     virtual Task<cluster::OtherClients> other_clients(Nanos max_age, Deadline by) = 0;
 };
 

@@ -70,7 +70,7 @@ FailoverOutlook failover_outlook(const Health& health, const Takeover& takeover,
         return {unknown, fmt::format("a role change is pending for the {}; see `penumbra schema report`", survivor)};
     if (health.at_risk > 0) return {at_risk, "some pending writes cannot be applied exactly"};
     if (health.pending > 0) return {pending, "its pending writes are applied before requests resume"};
-    return {safe, fmt::format("the {} has every acknowledged write", survivor)};
+    return {safe, fmt::format("the {} has every write that Penumbra acknowledged", survivor)};
 }
 
 std::string why_not_armed(const Migration& migration, const Health& health, bool is_shadow_up,

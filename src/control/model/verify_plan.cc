@@ -68,6 +68,12 @@ sync::Treatment treatment_of(const SyncRecord& record, RepairMandate mandate, co
     return std::min({limit, only_adds ? add : overwrite, treatment_of_shadow(record.doubts, mandate, table, token)});
 }
 
+sync::Treatment limit_for_clients(const Migration& migration, RepairMandate mandate) {
+    using enum sync::Treatment;
+    if (!is_shadow_bypassed(migration) || mandate == RepairMandate::discard_newer) return overwrite;
+    return mandate == RepairMandate::automatic ? add : repair;
+}
+
 bool has_repairable_rows(const Doubts& doubts) {
     return doubts.find({Cause::unknown, Cause::shadow_lost, Cause::in_flight}) != nullptr;
 }

@@ -23,6 +23,9 @@ sync::Treatment limit_of(const Doubts& doubts, const sync::Extent::TableName& ta
 sync::Treatment treatment_of(const SyncRecord& record, RepairMandate mandate, const sync::Extent::TableName& table,
                              cql::Token token);
 
+/// The most that a verify may do with any partition. It protects what a client has written directly to the shadow.
+sync::Treatment limit_for_clients(const Migration& migration, RepairMandate mandate);
+
 /// Whether an automatic repair may change any row.
 bool has_repairable_rows(const Doubts& doubts);
 

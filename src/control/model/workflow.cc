@@ -93,8 +93,8 @@ std::vector<MoveGate> gates_of(const Move& move) {
     if (move.from == Phase::target_primary && move.changes_primary()) {
         std::vector gates{MoveGate::clusters_reachable, MoveGate::schemas_agree,     MoveGate::clocks_agree,
                           MoveGate::no_job_running,     MoveGate::nothing_set_aside, MoveGate::journal_drained,
-                          MoveGate::ttls_known,         MoveGate::in_step,           MoveGate::users_ready,
-                          MoveGate::statements_ready,   MoveGate::indexes_built};
+                          MoveGate::ttls_known,         MoveGate::other_clients,     MoveGate::in_step,
+                          MoveGate::users_ready,        MoveGate::statements_ready,  MoveGate::indexes_built};
         if (move.to == Phase::source_only) gates.push_back(MoveGate::lifetimes_over);
         return gates;
     }
@@ -223,7 +223,7 @@ GateResult check_in_step(const Move& move, const Facts& facts) {
     if (!facts.health.is_whole)
         return result(MoveGate::in_step, true, fmt::format("not checked, because the {} is not verified", cluster));
     return result(MoveGate::in_step, true,
-                  fmt::format("the {} has every acknowledged write, apart from pending ones", cluster));
+                  fmt::format("the {} has every write that Penumbra acknowledged, apart from pending ones", cluster));
 }
 
 GateResult check_journal(const Move& move, const Facts& facts, std::string_view creditor) {

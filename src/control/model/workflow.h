@@ -54,7 +54,7 @@ enum class MoveGate : std::uint8_t {
     lifetimes_over,      ///< no copied row can end any more in a way that only the source shows
     tombstones_kept,     ///< the target does not purge tombstones early
     ttls_known,          ///< the new primary has no collection element whose TTL is in doubt
-    other_clients,       ///< always open: lists the clients that bypass the proxy
+    other_clients,       ///< every client that bypasses the proxy is in `expected-clients`
     reads_mergeable,     ///< no read that applications send will be refused
     source_compared,     ///< a verify after the switch shows that the source has no rows of its own
     in_step,             ///< nothing suggests that the new primary lacks more than the pending writes

@@ -11,8 +11,9 @@ namespace penumbra::control {
 
 namespace {
 
-bool has_unexplained_values(const SyncRecord& sync) {
-    return sync.has_only_copy || sync.has_differences() || sync.is_primary_suspect();
+bool has_unexplained_values(const Migration& migration) {
+    const auto& sync = migration.sync;
+    return sync.has_only_copy || sync.has_differences() || sync.is_primary_suspect() || is_shadow_bypassed(migration);
 }
 
 /// The scope of a migration that this process has not followed yet. Its last verify may have ended a doubt.
@@ -33,7 +34,8 @@ void follow_phase(const Migration& migration, sync::ReplayScope& scope) {
     scope.is_proven = migration.sync.proven_at.has_value();
     scope.switched_at = migration.sync.switched_at;
     if (scope.has_unexplained_values) scope.unexplained_until = Shard::here().clock().wall_micros();
-    scope.has_unexplained_values = has_unexplained_values(migration.sync);
+    scope.has_unexplained_values = has_unexplained_values(migration);
+    scope.is_standby = migration.purpose == Purpose::standby;
     scope.crashed_at = migration.sync.writer_died_at;
     scope.is_in_doubt = migration.sync.is_in_doubt();
     const auto& record = migration.sync;
@@ -189,8 +191,9 @@ std::map<routing::ScopeId, Migration> Book::rivals_of(std::string_view name, con
 
 void Book::change(Migration& migration, const Event& event, WallMicros at) {
     const auto proof = [&migration, &phase = migration.phase, &sync = migration.sync] {
-        return std::tuple(phase, sync.proven_at, sync.is_unconfirmed, has_unexplained_values(sync), sync.writer_died_at,
-                          sync.doubts, sync.is_partial, all_read_since(migration));
+        return std::tuple(phase, sync.proven_at, sync.is_unconfirmed, has_unexplained_values(migration),
+                          sync.writer_died_at, sync.doubts, sync.is_partial, all_read_since(migration),
+                          migration.purpose);
     };
     const auto before = proof();
     control::apply(migration, event, at);

@@ -60,6 +60,20 @@ sync::Extent decode_extent(const json::value& in) {
     return sync::Extent(std::move(tables));
 }
 
+std::string bypass_member(routing::Side side) {
+    return fmt::format("{}_bypass", routing::to_string(side));
+}
+
+Bypass decode_bypass(const json::value& in) {
+    Bypass bypass{.is_connected = in.at("connected").as_bool()};
+    for (const auto& client : in.at("clients").as_array()) {
+        const auto part = [&client](std::size_t at) { return std::string(client.at(at).as_string()); };
+        bypass.clients.insert({part(0), part(1), part(2)});
+    }
+    bypass.is_connected &= !bypass.clients.empty();
+    return bypass;
+}
+
 json::object encode_record(const Migration& migration) {
     const auto& record = migration.sync;
     json::array doubts;
@@ -72,7 +86,9 @@ json::object encode_record(const Migration& migration) {
                                       {"precedes_verify", doubt.precedes_verify},
                                       {"replicas", doubt.is_of_replicas},
                                       {"old_rows", doubt.is_of_old_rows},
-                                      {"needs_operator", doubt.needs_operator}});
+                                      {"needs_operator", doubt.needs_operator},
+
+                                      {"clients", doubt.is_of_clients}});
     json::object note{{"doubts", std::move(doubts)},
                       {"doubts_only", record.verifies_doubts_only},
                       {"proven_at", record.proven_at.value_or(-1)},
@@ -89,6 +105,15 @@ json::object encode_record(const Migration& migration) {
                       {"was_failover", record.was_failover},
                       {"writer_died_at", record.writer_died_at},
                       {"failed_over_at", record.failed_over_at.value_or(0)}};
+    for (const auto side : routing::kSides) {
+        const auto& bypass = record.bypass_of(side);
+        json::array clients;
+        for (const auto& [user, address, driver] : bypass.clients)
+            clients.push_back(json::array{user, address, driver});
+        if (!clients.empty())
+            note[bypass_member(side)] =
+                json::object{{"connected", bypass.is_connected}, {"clients", std::move(clients)}};
+    }
     if (const auto& found = record.divergence; found.total() > 0)
         note["divergence"] = json::array{found.only_on_shadow, found.only_on_primary, found.changed};
     if (const auto& verify = record.full_verify) {
@@ -109,7 +134,7 @@ void decode_proof(const json::value& proof, SyncRecord& record) {
                            etcd::text(doubt, "why"), decode_extent(doubt.at("rows")), doubt.at("since").as_int64(),
                            etcd::flag(doubt, "sample"), etcd::flag(doubt, "precedes_verify"),
                            etcd::flag(doubt, "replicas"), etcd::flag(doubt, "old_rows"),
-                           etcd::flag(doubt, "needs_operator")});
+                           etcd::flag(doubt, "needs_operator"), etcd::flag(doubt, "clients")});
     record.verifies_doubts_only = etcd::flag(proof, "doubts_only");
     if (const auto* found = proof.as_object().if_contains("divergence")) {
         const auto count = [found](std::size_t at) { return found->at(at).to_number<std::uint64_t>(); };
@@ -138,6 +163,10 @@ void decode_record(const json::value& in, SyncRecord& record) {
     record.has_uneven_replicas = in.at("uneven_replicas").as_bool();
     record.has_newer_values = in.at("newer_values").as_bool();
     record.repair_has_run = in.at("repaired").as_bool();
+    for (const auto side : routing::kSides) {
+        if (const auto* bypass = in.as_object().if_contains(bypass_member(side)))
+            record.bypasses[static_cast<std::size_t>(side)] = decode_bypass(*bypass);
+    }
     decode_proof(in, record);
 }
 

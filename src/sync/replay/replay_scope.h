@@ -31,6 +31,7 @@ struct ReplayScope {
     std::int64_t shadow_since = 0;
     std::vector<Extent> doubts = {Extent::all()};  ///< a difference in other rows is news
     std::int64_t all_read_since = 0;               ///< see Pair
+    bool is_standby = false;
 };
 
 /// The result of a failover's promotion of one scope.

@@ -9,7 +9,6 @@
 #include "base/inject.h"
 #include "sync/io/truncation.h"
 #include "sync/rows/schema_check.h"
-#include "sync/sample/continuous_verify.h"
 #include "sync/sample/table_sample.h"
 
 namespace penumbra::sync {
@@ -111,21 +110,24 @@ Task<Status> find_truncations(const SampleContext* context, SamplePass* pass,
 }  // namespace
 
 Sampler::Sampler(SampleContext context, SamplerOptions options)
-    : context_(std::move(context)), options_(std::move(options)) {
+    : context_(std::move(context)),
+      options_(std::move(options)),
+      verify_(context_, options_.verify, [this](WatchedScopes scopes) {
+          return tables_of(*new_pass(std::move(scopes), SampleSize::regular, false));
+      }) {
     options_.sample_budget->set_limits(kRowsPerSecond, 0);
 }
 
 void Sampler::start() {
     if (!INJECT("sync.never_sample")) gate_.spawn(keep_sampling());
-    gate_.spawn(keep_verifying());
-    gate_.spawn(follow_setting());
+    verify_.start(gate_);
 }
 
 Task<Unit> Sampler::stop() {
     gate_.close();
     stop_.request();
     for (auto* pass : running_) pass->request();
-    if (verifying_ != nullptr) verifying_->request();
+    verify_.request_stop();
     co_await gate_.drained();
     co_return Unit{};
 }
@@ -343,47 +345,6 @@ Task<void> Sampler::keep_sampling() {
         }
         const auto due = period > Nanos(0) ? Deadline{*began + period} : Deadline::never();
         co_await options_.periods_changed->wait(seen, due, &stop_);
-    }
-}
-
-Task<void> Sampler::keep_verifying() {
-    std::map<Extent::TableName, SteadyTime> verified_at;
-    const std::array notifiers{options_.periods_changed, options_.scopes_changed};
-    const auto is_on = [this] { return options_.verify_period() > Nanos(0); };
-    while (!stop_.requested()) {
-        co_await options_.periods_changed->wait_until(Deadline::never(), is_on, &stop_);
-        const auto seen = Notifier::version_of(notifiers);
-        auto due = Shard::here().now() + options_.verify_period();
-        // In random order, so that restarts do not keep it at the first tables.
-        const auto tables = tables_of(*new_pass(context_.scopes(), SampleSize::regular, false));
-        for (const auto& name : tables) {
-            const auto period = options_.verify_period();
-            const auto now = Shard::here().now();
-            if (stop_.requested() || period == Nanos(0)) break;
-            if (verified_at.contains(name) && now < verified_at[name] + period) {
-                due = std::min(due, verified_at[name] + period);
-                continue;
-            }
-            StopSignal stop;
-            verifying_ = &stop;
-            const auto compared = co_await compare_table(&context_, name, options_.verify_budget, &stop);
-            verifying_ = nullptr;
-            if (!stop.requested()) verified_at[name] = now;
-            if (!compared)
-                warn("the continuous verify could not compare a table; it retries in its next round",
-                     compared.error().in(name.first + "." + name.second));
-        }
-        // A turn reads every scope, so the changes of a wave share one.
-        co_await sleep(Seconds(1), &stop_);
-        co_await Notifier::wait_for_any(notifiers, seen, Deadline{due}, &stop_);
-    }
-}
-
-Task<void> Sampler::follow_setting() {
-    while (!stop_.requested()) {
-        const auto seen = options_.periods_changed->version();
-        if (verifying_ != nullptr && options_.verify_period() == Nanos(0)) verifying_->request();
-        co_await options_.periods_changed->wait(seen, Deadline::never(), &stop_);
     }
 }
 

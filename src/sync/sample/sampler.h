@@ -9,6 +9,7 @@
 
 #include "base/log.h"
 #include "runtime/gate.h"
+#include "sync/sample/continuous_verify.h"
 #include "sync/sample/row_picker.h"
 #include "sync/sample/sample_size.h"
 
@@ -26,18 +27,15 @@ struct SampleReach {
 struct SamplerOptions {
     /// The time from one regular sample to the next. 0 turns all samples off.
     std::function<Nanos()> sample_period = [] { return Nanos(0); };
-    /// The continuous verify compares each table once in this time. 0 turns it off.
-    std::function<Nanos()> verify_period = [] { return Nanos(0); };
-    /// Any thread may read the counts. The first limits the regular samples.
+    /// Limits the regular samples. Any thread may read the counts.
     std::shared_ptr<ReadBudget> sample_budget = std::make_shared<ReadBudget>();
-    std::shared_ptr<ReadBudget> verify_budget = std::make_shared<ReadBudget>();
     const Notifier* periods_changed = nullptr;
-    const Notifier* scopes_changed = nullptr;
     std::shared_ptr<SampleReach> reach = std::make_shared<SampleReach>();
+    ContinuousVerifyOptions verify = {};
 };
 
 /// Keeps comparing the proven rows of all scopes: a small sample all the time, a larger one on request, and every row
-/// if the continuous verify is on. It only reads, and can end proof but never gives it. Lives on the scanner's shard.
+/// in the ContinuousVerify. It only reads, and can end proof but never gives it. Lives on the scanner's shard.
 class Sampler {
   public:
     /// Of each cluster, for the regular samples.
@@ -76,9 +74,6 @@ class Sampler {
     Task<Status> sweep(SamplePass* pass, Tables tables, std::size_t points, std::vector<Task<Status>> workers);
     Task<void> finish_check(PassPtr pass, SampleSize size, OneShot<Status> outcome);
     Task<void> keep_sampling();
-    Task<void> keep_verifying();
-    /// Ends a continuous verify that was turned off.
-    Task<void> follow_setting();
     void warn(std::string_view what, const Error& error);
 
     const SampleContext context_;
@@ -86,7 +81,7 @@ class Sampler {
     std::map<Extent::TableName, std::shared_ptr<TableMemory>> memories_;
     std::optional<cql::Token> lost_token_;  ///< of the last regular sample: see SamplePass
     std::set<StopSignal*> running_;         ///< of the passes
-    StopSignal* verifying_ = nullptr;
+    ContinuousVerify verify_;
     Log log_{"sync"};
     LogLimit failures_{Seconds(60)};
     StopSignal stop_;

@@ -43,6 +43,8 @@ Words flags_of(const Features& features, Dice& dice, const Site& source, const S
     set("--hold-timeout", seconds(kHoldTimeout));
     set("--late-writes", seconds(kLateWrites));
     set("--unmergeable-reads", "refuse");
+    set("--expected-clients", "*");
+    set("--verify.standby-rows-per-second", "0");
     set("--log-format", "text");
     set("--shards", dice.pick({"1", "1", "2"}));
     if (features.has(Feature::routes)) {
