@@ -297,18 +297,14 @@ bool Backlog::is_superseded(const BacklogItem& item) {
 
 Task<Status> Backlog::add_late_write(const BacklogItem* item, const Context* context) {
     CO_TRY(const auto write, sync::decode_owed(item->payload));
-    CO_TRY(const auto terms, sync::FollowUpTerms::decode(item->payload));
     const ScopeId scope(item->entry.scope);
     const auto* migration = context->migration(scope);
-    const auto all_rows = rows_of(write);
-    for (const auto& rows : all_rows) {
-        if (item->entry.scope == BacklogItem::kRemovalScope) {
-            const schema::Removal removal{{rows.keyspace, rows.table}, item->entry.appended_at};
-            AWAIT_OK(stores_.schema_changes.adopt(removal));
-        } else if (scope == sync::FollowUps::kUnshadowed || (migration && routing::is_shadowed(migration->phase))) {
-            const auto until = terms.value_or(stores_.follow_ups.terms());
-            co_await stores_.follow_ups.add(sync::side_of_stream(item->entry.stream), scope, until, rows);
-        }
+    if (item->entry.scope == BacklogItem::kRemovalScope) {
+        const auto table = rows_of(write).front();
+        const schema::Removal removal{{table.keyspace, table.table}, item->entry.appended_at};
+        AWAIT_OK(stores_.schema_changes.adopt(removal));
+    } else if (scope == sync::FollowUps::kUnshadowed || (migration && routing::is_shadowed(migration->phase))) {
+        co_await stores_.follow_ups.adopt(item->entry, item->payload);
     }
     co_return ok();
 }
@@ -363,8 +359,12 @@ Task<Status> Backlog::replace_by_resync(const BacklogItem* item, const Context* 
         const auto effect = sync::decode_effect(item->payload);
         const bool has_failed = effect && sync::is_unacknowledged(write.value(), effect.value());
         const auto failed_at = has_failed ? item->entry.appended_at : 0;
+        // The request explains no more than the entry did. The shadow gets a confirmed statement after the primary.
+        auto footprint = sync::Footprint::decode(item->payload).value_or(sync::Footprint());
+        footprint.may_be_on_shadow &= !statement || statement->for_both || statement->adds_to_lists;
+        if (item->entry.stream == static_cast<std::uint8_t>(primary)) footprint = footprint.reversed();
         for (const auto& row : rows_of(write.value())) {
-            replacements.push_back({Kind::pending, item->entry, sync::encode_reversed(row, failed_at)});
+            replacements.push_back({Kind::pending, item->entry, sync::encode_reversed(row, failed_at, footprint)});
             replacements.back().entry.stream = static_cast<std::uint8_t>(routing::other(primary));
         }
     }

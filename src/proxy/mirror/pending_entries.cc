@@ -127,7 +127,9 @@ void PendingEntries::append(PendingForm form, const WriteOutcome& outcome) {
     progress_.state = Owing::appending;
     progress_.primary = outcome.primary;
     encode_default_ttls(request_.pieces, head_);
-    if (form == PendingForm::rows || form == PendingForm::lists) footprint_of(request_, outcome).append_to(head_);
+    // A resync replaces an unconfirmed statement if its sender is not known any more.
+    if (form == PendingForm::rows || form == PendingForm::lists || form == PendingForm::for_both)
+        footprint_of(request_, outcome).append_to(head_);
     const bool is_repeated = (outcome.primary.outcome == LegOutcome::ok || form == PendingForm::for_both) &&
                              form != PendingForm::rows && !shard_.journal_is_full();
     if (!is_repeated || request_.traits.mirroring == Mirroring::resync) raise_floors(shard_, request_, outcome);

@@ -101,10 +101,11 @@ void encode_with_effect(BytesView payload, const Effect& effect, Bytes& out) {
     }
 }
 
-Bytes encode_reversed(const OwedResync& request, std::int64_t failed_at) {
+Bytes encode_reversed(const OwedResync& request, std::int64_t failed_at, const Footprint& footprint) {
     Bytes inner;
     encode_owed_resync(request, inner);
     Bytes payload;
+    footprint.append_to(payload);
     encode_with_effect(inner, {Effect::State::reversed, failed_at}, payload);
     return payload;
 }
@@ -167,8 +168,9 @@ Task<Result<journal::EntryId>> append_released(journal::Journal* journal, std::u
 }
 
 Task<Result<journal::EntryId>> append_resync(journal::Journal* journal, std::uint8_t stream, std::uint32_t scope,
-                                             const OwedResync& request) {
+                                             const OwedResync& request, const Footprint& footprint) {
     Bytes payload;
+    footprint.append_to(payload);
     encode_owed_resync(request, payload);
     return append_released(journal, stream, scope, std::move(payload));
 }

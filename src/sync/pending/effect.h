@@ -47,7 +47,7 @@ std::int64_t next_effect_sequence();
 void encode_with_effect(BytesView payload, const Effect& effect, Bytes& out);
 /// A resync request for the former primary. `failed_at` becomes Effect::sequence: the time of an unacknowledged write
 /// of these rows, or 0 if there was none.
-Bytes encode_reversed(const OwedResync& request, std::int64_t failed_at = 0);
+Bytes encode_reversed(const OwedResync& request, std::int64_t failed_at = 0, const Footprint& footprint = {});
 /// Nothing if the payload has no effect.
 Result<std::optional<Effect>> decode_effect(BytesView payload);
 /// Whether the entry is for a write that failed or timed out, and that either cluster may have applied.
@@ -76,7 +76,7 @@ Task<Result<journal::EntryId>> append_released(journal::Journal* journal, std::u
                                                Bytes payload);
 /// As append_released(), for a resync request.
 Task<Result<journal::EntryId>> append_resync(journal::Journal* journal, std::uint8_t stream, std::uint32_t scope,
-                                             const OwedResync& request);
+                                             const OwedResync& request, const Footprint& footprint = {});
 /// The same for rows that a write of unknown outcome may still change on that cluster. They are at risk meanwhile.
 Task<Status> append_at_risk(journal::Journal* journal, std::uint8_t stream, std::uint32_t scope, OwedResync rows);
 /// See Journal::flush().

@@ -34,13 +34,19 @@ std::optional<FollowUpTerms> FollowUps::expiry_terms(routing::Side shadow, routi
 
 void FollowUps::append(routing::Side shadow, routing::ScopeId scope, const FollowUpTerms& terms, BytesView resync,
                        std::move_only_function<void(bool)> done) {
+    const auto head = terms.encode();
+    store(shadow, scope, {head, resync}, std::move(done));
+}
+
+void FollowUps::store(routing::Side shadow, routing::ScopeId scope, journal::Payload payload,
+                      std::move_only_function<void(bool)> done, std::optional<std::int64_t> appended_at) {
     auto respond = [this, scope, done = std::move(done)](const Result<journal::EntryId>& entry) mutable {
         on_appended(scope, entry);
         if (done) done(entry.has_value());
     };
     if (journal_.bytes_on_disk() < max_journal_bytes_) {
-        const auto head = terms.encode();
-        journal_.append(follow_up_stream(shadow), scope.value(), {head, resync}, std::move(respond));
+        journal_.append(follow_up_stream(shadow), scope.value(), payload, std::move(respond),
+                        journal::Journal::Stays::until_settled, appended_at);
         return;
     }
     const Result<journal::EntryId> refused = fail(Errc::overloaded, "the journal is full");
@@ -55,9 +61,19 @@ void FollowUps::append(routing::Side shadow, routing::ScopeId scope, const Follo
     append(shadow, scope, terms, BytesView(resync), std::move(done));
 }
 
-Task<void> FollowUps::add(routing::Side shadow, routing::ScopeId scope, FollowUpTerms terms, Rows rows) {
+Task<void> FollowUps::add(routing::Side shadow, routing::ScopeId scope, FollowUpTerms terms, Rows rows,
+                          Footprint footprint) {
+    auto payload = terms.encode();
+    footprint.append_to(payload);
+    encode_owed_resync(rows, payload);
+    const journal::EntryInfo entry{{}, follow_up_stream(shadow), scope.value(), Shard::here().clock().wall_micros()};
+    co_await adopt(entry, payload);
+}
+
+Task<void> FollowUps::adopt(journal::EntryInfo entry, BytesView payload) {
     const OneShot<Unit> responded;
-    append(shadow, scope, terms, rows, [responded](bool /*is_stored*/) { responded.set(Unit{}); });
+    const auto respond = [responded](bool /*is_stored*/) { responded.set(Unit{}); };
+    store(side_of_stream(entry.stream), routing::ScopeId(entry.scope), payload, respond, entry.appended_at);
     co_await responded;
 }
 
@@ -170,8 +186,9 @@ Task<Status> FollowUps::resync_now(routing::Side shadow, routing::ScopeId scope,
     }
     std::vector<Task<Result<journal::EntryId>>> appends;
     appends.reserve(late.size());
+    // The follow-ups explain what their writes can have done. These requests must not explain a loss beyond that.
     for (const auto& rows : late)
-        appends.push_back(append_resync(&journal_, write_stream(shadow), scope.value(), rows));
+        appends.push_back(append_resync(&journal_, write_stream(shadow), scope.value(), rows, {0, 0, false}));
     auto appended = co_await when_all(std::move(appends));
     for (auto& one : appended) {
         CO_TRY(std::move(one));

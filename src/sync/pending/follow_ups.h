@@ -47,7 +47,11 @@ class FollowUps {
     void append(routing::Side shadow, routing::ScopeId scope, const FollowUpTerms& terms, const Rows& rows,
                 std::move_only_function<void(bool)> done = {});
     /// Returns when the journal has responded.
-    Task<void> add(routing::Side shadow, routing::ScopeId scope, FollowUpTerms terms, Rows rows);
+    Task<void> add(routing::Side shadow, routing::ScopeId scope, FollowUpTerms terms, Rows rows,
+                   Footprint footprint = {});
+    /// The same for a follow-up from another proxy's journal. It keeps its bytes and its time. `payload` must outlive
+    /// the task.
+    Task<void> adopt(journal::EntryInfo entry, BytesView payload);
     /// Removes a follow-up that cannot be read.
     void lose(const journal::EntryInfo& entry, const Error& error);
     /// The scopes that have lost a follow-up since the last call. Only a verify after the window can replace it.
@@ -86,6 +90,8 @@ class FollowUps {
         waiting,  ///< It has list elements, so the replay begins only after the window.
     };
     Batch batch_before(routing::Side shadow, const Item& follow_up);
+    void store(routing::Side shadow, routing::ScopeId scope, journal::Payload payload,
+               std::move_only_function<void(bool)> done, std::optional<std::int64_t> appended_at = {});
     void on_appended(routing::ScopeId scope, const Result<journal::EntryId>& entry);
 
     journal::Journal& journal_;

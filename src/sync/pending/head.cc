@@ -51,6 +51,7 @@ Drift Footprint::narrow(Drift drift, ColumnSet columns, std::int64_t wall_micros
 }
 
 void Footprint::append_to(Bytes& head) const {
+    if (*this == Footprint()) return;
     Writer out(head);
     out.u8(kFootprintHead);
     out.u32(8 + 8 + 1 + (expires_at ? 8 : 0));

@@ -46,8 +46,12 @@ struct Footprint {
 
     /// Reduces what an entry explains by its kind to what this write explains in one of these columns.
     Drift narrow(Drift drift, ColumnSet columns, std::int64_t wall_micros) const;
+    /// For a write whose primary has become the shadow. That cluster may have the write.
+    Footprint reversed() const { return {written, removed, true, expires_at}; }
+    /// The default appends nothing.
     void append_to(Bytes& head) const;
     static Result<Footprint> decode(BytesView payload);
+    bool operator==(const Footprint&) const = default;
 };
 
 /// The head of a follow-up. Times are wall clock microseconds.

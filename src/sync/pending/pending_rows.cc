@@ -136,7 +136,11 @@ Drift PendingRows::drift_of(routing::Side shadow, routing::ScopeId scope, const 
     for (const auto stream :
          {write_stream(shadow), follow_up_stream(shadow), follow_up_stream(routing::other(shadow))}) {
         const auto spilled = journal_.spilled(stream, scope.value());
-        if (spilled.tagged || spilled.untagged) return of_table;
+        if (spilled.tagged || spilled.untagged) {
+            if (stream != write_stream(shadow) || of_table == Drift::counter_ahead) return of_table;
+            // A write that only the shadow may have has a follow-up too.
+            drift = std::max(drift, Drift::shadow_behind);
+        }
         const auto lock = refresh(stream);
         for (const auto group : {ItemIndex::Group::statements, ItemIndex::Group::resyncs})
             streams_[stream].index.find(group, scope, row, note);

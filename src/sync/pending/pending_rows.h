@@ -34,8 +34,9 @@ class PendingRows {
     void set_resynced(journal::EntryId statement, std::optional<Resynced> state);
     const Notifier& resynced_changed() const { return resynced_changed_; }
     /// How far one of these columns may differ because of the row's entries and follow-ups. A spilled entry counts for
-    /// every row. It explains `of_table`, which is Drift::counter_ahead if a statement has emptied the table. A resync
-    /// of the whole table then explains that too.
+    /// every row. A spilled follow-up explains `of_table`, and a spilled write no later value on the shadow. `of_table`
+    /// is Drift::counter_ahead if a statement has emptied the table. Any spilled entry and a resync of the whole table
+    /// then explain that.
     Drift drift_of(routing::Side shadow, routing::ScopeId scope, const Rows& row, ColumnSet columns, Drift of_table);
     /// Whether a follow-up will resync the row. `shadow` is the cluster that was the shadow when the write timed out.
     bool has_follow_up(routing::Side shadow, routing::ScopeId scope, const Rows& row);

@@ -117,7 +117,8 @@ Task<void> Executor::expect_late_expiry(const Transmission* request) {
     auto terms = context_.follow_ups.expiry_terms(context_.side, item.scope());
     if (!queued || !terms || std::exchange(queued->may_expire_late, true)) co_return;
     terms->is_confirmed = item.kind == Item::Kind::mutation;
-    for (const auto& rows : item.rows) co_await context_.follow_ups.add(context_.side, item.scope(), *terms, rows);
+    for (const auto& rows : item.rows)
+        co_await context_.follow_ups.add(context_.side, item.scope(), *terms, rows, item.footprint);
 }
 
 Task<Result<Acceptance>> Executor::transmit(Transmission* request) {

@@ -289,6 +289,8 @@ Task<StepOutcome> Resyncer::compare_rows(const Target* target) {
         work.counted_replicas = &replicas;
     } else if (rows.first_read) {
         work.all_replicas = &replicas;
+        // After a TRUNCATE, a hint may have restored a row on one replica of the shadow.
+        if (rows.partition_key.empty() && context_.own.is_scylla()) work.read_consistency = cql::Consistency::all;
     }
     if (queued.item->is_range() && !queued.checkpoint) queued.checkpoint = std::make_shared<Checkpoint>();
     Resync resync(pair_of(target->step), std::move(work),
@@ -394,7 +396,7 @@ Task<void> Resyncer::await_replica(const Target* target) {
     if (!give_up_at && !target->shape->table().is_counter) co_return;
     terms.give_up_at = give_up_at.value_or(terms.give_up_at);
     if (Shard::here().clock().wall_micros() < terms.give_up_at)
-        co_await context_.follow_ups.add(context_.side, item.scope(), terms, rows);
+        co_await context_.follow_ups.add(context_.side, item.scope(), terms, rows, item.footprint);
 }
 
 /// An interrupted resync may leave a part of a failed write on the shadow, or the repair of a counter on its way there.
@@ -437,7 +439,8 @@ Task<StepOutcome> Resyncer::reverse(RunningStep step) {
     const auto other_stream = write_stream(routing::other(context_.side));
     if (item.is_range()) context_.ranges.begins(context_.stream(), item.scope(), item.rows.front());
     for (const auto& rows : item.rows) {
-        const auto payload = encode_reversed(rows, item.is_unacknowledged ? item.entry.appended_at : 0);
+        const auto payload =
+            encode_reversed(rows, item.is_unacknowledged ? item.entry.appended_at : 0, item.footprint.reversed());
         const auto entry = co_await append_released(&context_.journal, other_stream, item.entry.scope, payload);
         if (!entry) co_return outcome_of_append(entry);
     }
@@ -446,15 +449,15 @@ Task<StepOutcome> Resyncer::reverse(RunningStep step) {
 
 Task<StepOutcome> Resyncer::requeue(RunningStep step) {
     const auto& item = step.item();
-    const auto entry =
-        co_await append_resync(&context_.journal, context_.stream(), item.entry.scope, item.rows.front());
+    const auto entry = co_await append_resync(&context_.journal, context_.stream(), item.entry.scope, item.rows.front(),
+                                              item.footprint);
     co_return outcome_of_append(entry);
 }
 
 Task<StepOutcome> Resyncer::add_follow_up(RunningStep step) {
     const auto terms = context_.follow_ups.terms();
     for (const auto& rows : step.item().rows)
-        co_await context_.follow_ups.add(context_.side, step.item().scope(), terms, rows);
+        co_await context_.follow_ups.add(context_.side, step.item().scope(), terms, rows, step.item().footprint);
     co_return StepOutcome{};
 }
 
