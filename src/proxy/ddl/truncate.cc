@@ -42,6 +42,12 @@ Task<std::optional<Bytes>> refusal_for_late_writes(ShardServices* shard, cql::Pr
     co_return std::nullopt;
 }
 
+/// Cassandra drops the hints that are older than a TRUNCATE. ScyllaDB delivers them, which restores their rows.
+bool delivers_old_hints(ShardServices& shard, routing::Side side) {
+    const auto topology = shard.context().cluster(side).topology();
+    return shard.session(side).is_scylla() && topology && topology->nodes.size() > 1;
+}
+
 /// A shadow must not delay the client for long, so a follow-up removes what it applies too late.
 Task<void> follow_up_late_writes(ShardServices* shard, PlanPtr plan, const Scopes* scopes) {
     const auto by = Deadline::in(Shard::here().clock(), shard->options().shadow_timeout);
@@ -49,7 +55,8 @@ Task<void> follow_up_late_writes(ShardServices* shard, PlanPtr plan, const Scope
     bool has_none = true;
     for (const auto side : routing::kSides) {
         if (!has_none || plan->router->is_retired(side)) continue;
-        has_none = co_await await_abandoned_writes(&shard->context(), side, by);
+        has_none = !delivers_old_hints(*shard, side);
+        if (has_none) has_none = co_await await_abandoned_writes(&shard->context(), side, by);
     }
     if (has_none) co_return;
     for (const auto scope : *scopes) {
