@@ -340,8 +340,8 @@ state: /var/lib/penumbra
 # state stores the map, and uses it if this is not set.
 #map-keyspace: []
 
-# What a table may lose in a move: KEYSPACE.TABLE=masks, =encryption, =row-ttl or =index; during a copy =cdc or
-# =vector-index. * is a wildcard.
+# What a table may lose in a move: KEYSPACE.TABLE=masks, =encryption, =row-ttl, =index, =trigger or =cdc; during
+# a copy =cdc or =vector-index. * is a wildcard.
 # A reload applies a change.
 #accept-schema-loss: []
 

@@ -12,7 +12,7 @@
 namespace penumbra::schema {
 
 Result<AcceptedLosses> AcceptedLosses::parse(std::span<const std::string> texts) {
-    constexpr std::array kKinds{kMasks, kEncryption, kRowTtl, kIndex, kCdc, kVectorIndex};
+    constexpr std::array kKinds{kMasks, kEncryption, kRowTtl, kIndex, kTrigger, kCdc, kVectorIndex};
     AcceptedLosses accepted;
     for (const std::string_view text : texts) {
         const auto equals = text.rfind('=');
@@ -69,6 +69,34 @@ std::vector<std::string> AcceptedLosses::own_expiries(const std::vector<const cq
             "its expiry can lose columns on only one of them. Run ALTER TABLE {1} TTL NULL {2} for the move. {3}",
             table->cql_name(), is_on_both ? table->cql_name() : twin->own_cql_name(),
             is_on_both ? "through the proxy" : "directly on the cluster that has it", remedy(*table, kRowTtl)));
+    }
+    return found;
+}
+
+std::vector<std::string> AcceptedLosses::side_effects(const std::vector<const cql::Table*>& tables,
+                                                      const cql::Schema& to) const {
+    std::vector<std::string> found;
+    for (const auto* table : tables) {
+        const auto* twin = to.table(table->keyspace, table->name);
+        const auto add = [&](std::string_view kind, std::string_view what) {
+            if (!contains(*table, kind))
+                found.push_back(fmt::format("{}: {}. {}", table->cql_name(), what, remedy(*table, kind)));
+        };
+        for (const auto& trigger : table->triggers) {
+            if (twin != nullptr && std::ranges::count(twin->triggers, trigger) > 0) continue;
+            add(kTrigger, fmt::format("the trigger {} does not run on the other cluster. {}", trigger,
+                                      to.is_scylla() ? "ScyllaDB has no triggers, so move its work to the application"
+                                                     : "Create it directly there after the copy"));
+        }
+        // No query shows whether anything reads the commit logs of a node, so an equal option proves nothing.
+        if (const auto cdc = table->options.find("cdc"); cdc != table->options.end() && cdc->second == "true") {
+            add(kCdc,
+                "the readers of its CDC get changes only from this cluster's commit logs. Turn CDC on for the other "
+                "cluster and start readers there, or the feed ends with this cluster");
+        } else if (table->has_cdc_log && !(twin != nullptr ? twin->has_cdc_log : to.is_scylla())) {
+            add(kCdc,
+                "the other cluster has no CDC log of it. Turn that on there, or move the readers to another feed");
+        }
     }
     return found;
 }

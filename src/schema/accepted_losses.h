@@ -16,7 +16,7 @@ namespace penumbra::schema {
 class AcceptedLosses {
   public:
     static constexpr std::string_view kMasks = "masks", kEncryption = "encryption", kRowTtl = "row-ttl", kCdc = "cdc",
-                                      kVectorIndex = "vector-index", kIndex = "index";
+                                      kVectorIndex = "vector-index", kIndex = "index", kTrigger = "trigger";
 
     /// From texts such as "shop.*=masks".
     static Result<AcceptedLosses> parse(std::span<const std::string> texts);
@@ -30,6 +30,9 @@ class AcceptedLosses {
     /// A sentence for each of these tables whose rows `shadow` deletes by a per-row TTL, unless that is accepted.
     std::vector<std::string> own_expiries(const std::vector<const cql::Table*>& tables,
                                           const cql::Schema& shadow) const;
+    /// A sentence for each trigger and each CDC feed of these tables that `to` may not continue, unless that is
+    /// accepted. A copy does not require them, and would run the triggers for each row.
+    std::vector<std::string> side_effects(const std::vector<const cql::Table*>& tables, const cql::Schema& to) const;
 
   private:
     std::vector<std::pair<routing::TablePattern, std::string>> rules_;

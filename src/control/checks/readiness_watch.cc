@@ -254,6 +254,8 @@ GateResult ReadinessWatch::schema_gate(const ScopeGroup& group) const {
     }
     std::ranges::move(adjuster_.accepted().own_expiries(group.tables, *with_.cluster(group.shadow).schema()),
                       std::back_inserter(problems));
+    std::ranges::move(adjuster_.accepted().side_effects(group.tables, *adjuster_.whole_schema(group.shadow)),
+                      std::back_inserter(problems));
     for (const auto& difference : group.differences)
         problems.push_back(fmt::format("on the {}, {}", routing::to_string(group.shadow), difference));
     return gate_with(MoveGate::schemas_agree, std::move(problems), std::string(sync::kSchemaRemedy), {});

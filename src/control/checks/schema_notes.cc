@@ -17,13 +17,13 @@ std::string cdc_advice(const std::vector<const cql::Table*>& tables, const cql::
     const auto has_cdc = [](const cql::Table& table, const cql::Schema& schema) {
         return schema.is_scylla() ? table.has_cdc_log : table.options.contains("cdc");
     };
-    std::vector<std::string> kept, lost, target_only;
+    std::vector<std::string> kept, target_only;
     for (const auto* table : tables) {
         const auto* twin = target.table(table->keyspace, table->name);
         const bool on_target = twin != nullptr && has_cdc(*twin, target);
         if (has_cdc(*table, source)) {
             const bool is_kept = source.is_scylla() == target.is_scylla() && (twin == nullptr || on_target);
-            (is_kept ? kept : lost).push_back(table->cql_name());
+            if (is_kept) kept.push_back(table->cql_name());
         } else if (on_target) {
             target_only.push_back(table->cql_name());
         }
@@ -34,12 +34,6 @@ std::string cdc_advice(const std::vector<const cql::Table*>& tables, const cql::
             "CDC is on in {}. The source logs all changes until `complete`. Before that, restart the readers on the "
             "target without their saved positions, which belong to the source",
             fmt::join(kept, ", ")));
-    }
-    if (!lost.empty()) {
-        said.push_back(
-            fmt::format("CDC is on in {}, and the target has no equivalent log. CDC readers get no changes after "
-                        "`complete`, so move them to another feed first",
-                        fmt::join(lost, ", ")));
     }
     if (!target_only.empty())
         said.push_back(fmt::format("CDC is on in {} on the target", fmt::join(target_only, ", ")));
@@ -82,6 +76,9 @@ void amend_schema_gate(std::vector<GateResult>& gates, const SchemaAdjuster& adj
         if (!back.target_only.empty())
             advice.push_back(fmt::format("`reverse` requires {} on the source", fmt::join(back.target_only, ", ")));
     }
+    const bool leaves_source = routing::primary_of(move.to) == routing::Side::target;
+    for (const auto& effect : adjuster.accepted().side_effects(tables, *target))
+        (leaves_source ? problems : advice).push_back(leaves_source ? effect : "The switch will be refused: " + effect);
     if (auto cdc = cdc_advice(tables, *source, *target); !cdc.empty()) advice.push_back(std::move(cdc));
 
     if (!problems.empty()) {
@@ -107,6 +104,8 @@ std::vector<Finding> schema_findings(const SchemaAdjuster& adjuster, const std::
         }
         add("schema_losses", Verdict::problem, adjuster.accepted().problems(moving, *target), "");
         add("row_ttl", Verdict::problem, adjuster.accepted().own_expiries(moving, *target), "");
+        add("side_effects", Verdict::advice, adjuster.accepted().side_effects(moving, *target),
+            "The switch will be refused, and a standby will not be ready: ");
         add("way_back", Verdict::advice, check_way_back(*source, *target, {}, {}).problems,
             "`reverse` would be refused, so the switch will be too. On the source: ");
         if (auto cdc = cdc_advice(moving, *source, *target); !cdc.empty())

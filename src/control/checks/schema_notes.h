@@ -12,7 +12,7 @@
 /// What `penumbra check` and the gate `schemas_agree` say besides the differences of the schemas.
 namespace penumbra::control {
 
-/// Names the tables with CDC, and says what their readers must do. Empty if there are none.
+/// Names the tables with CDC on the target, and says what their readers must do. Empty if there are none.
 std::string cdc_advice(const std::vector<const cql::Table*>& tables, const cql::Schema& source,
                        const cql::Schema& target);
 
@@ -24,8 +24,8 @@ struct WayBack {
 WayBack check_way_back(const cql::Schema& source, const cql::Schema& target, const routing::Scope& scope,
                        const routing::TenantColumns& tenant_column);
 
-/// Closes `schemas_agree` for a lost protection, a conflict over a suspended part or a blocked way back. Otherwise adds
-/// the advice. A move without that gate gets it only if it is closed.
+/// Closes `schemas_agree` for a lost protection or side effect, a conflict over a suspended part or a blocked way back.
+/// Otherwise adds the advice. A move without that gate gets it only if it is closed.
 void amend_schema_gate(std::vector<GateResult>& gates, const SchemaAdjuster& adjuster, const Migration& migration,
                        Move move, const routing::TenantColumns& tenant_column);
 /// The same for `penumbra check`, and the suspended parts. Leaves out what has nothing to report.
