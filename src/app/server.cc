@@ -515,6 +515,7 @@ Task<Status> Server::start_workers() {
     // Once before anybody is served: the first timestamp must not lie behind either.
     co_await clocks_->lead_on();
     clocks_->start();
+    clock_mark_->start(*clocks_);
     collectors_.add([this](metrics::MetricWriter& out) { clocks_->collect(out); });
     for (auto* cluster : {source_.get(), target_.get()}) {
         cluster->on_schema([this](cql::SchemaPtr) { return schema_loaded(); });
@@ -536,10 +537,8 @@ void Server::make_clock_watch() {
     control::ClockWatch::Options watching;
     watching.allowed_skew = settings_.allowed_skew();
     watching.own_clock = &clock_;
-    for (const auto side : routing::kSides) {
-        for (const auto& entry : journal_->owed(sync::write_stream(side), SIZE_MAX))
-            watching.written_at = std::max(watching.written_at, entry.appended_at);
-    }
+    clock_mark_ = std::make_unique<ClockMark>(directory_);
+    watching.written_at = clock_mark_->read();
     if (fleet_) watching.proxies_ahead = [this] { return fleet_->clocks_ahead(); };
     clocks_ = std::make_unique<control::ClockWatch>(*source_view_, *target_view_, *proxy_, watching);
 }
@@ -671,6 +670,7 @@ Task<void> Server::stop() {
     if (peers_) co_await peers_->stop();
     peers_.reset();
     if (proxy_) co_await proxy_->stop(by);
+    if (clock_mark_) co_await clock_mark_->stop();
     if (login_watch_) co_await login_watch_->stop();
     for (auto* cluster : {source_.get(), target_.get()}) {
         if (cluster) cluster->on_schema({});

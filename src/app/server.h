@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "admin/server.h"
+#include "app/clock_mark.h"
 #include "app/cluster_roles.h"
 #include "app/cluster_view.h"
 #include "app/fleet_node.h"
@@ -160,6 +161,7 @@ class Server {
     std::unique_ptr<proxy::PeerWatch> peers_;
     std::unique_ptr<Workflow> workflow_;  ///< of a single process
     std::unique_ptr<control::ClockWatch> clocks_;
+    std::unique_ptr<ClockMark> clock_mark_;
     std::unique_ptr<proxy::RecentAnswers> recent_answers_;
 
     metrics::Collectors collectors_;

@@ -164,6 +164,15 @@ void ClockWatch::check_first_time() {
               {kv("cluster_ahead_seconds", seconds(ahead)), kv("uses", keeps_host ? "host" : "cluster")});
 }
 
+void ClockWatch::follow_other_proxies() {
+    if (!is_disputed() || !options_.proxies_ahead || host_ahead() <= Nanos(0)) return;
+    const auto proxies = options_.proxies_ahead();
+    if (proxies <= Nanos(0) || std::chrono::abs(host_ahead() - proxies) > options_.allowed_skew) return;
+    options_.own_clock->set_offset(host_offset_);
+    refused_offset_.reset();
+    log_.warn("another proxy's clock agrees with this host's, so Penumbra uses that time");
+}
+
 void ClockWatch::warn_of_host() {
     if (host_ahead() == Nanos(0)) return;
     log_.limited(host_limit_, Shard::here().clock().now())
@@ -172,6 +181,7 @@ void ClockWatch::warn_of_host() {
 }
 
 Task<void> ClockWatch::lead_on() {
+    follow_other_proxies();
     Nanos lead{0};
     for (const auto& reading : readings_) {
         if (!reading) continue;

@@ -40,8 +40,8 @@ Task<Result<ClockReading>> read_sharply(ClusterView* cluster, Deadline by);
 /// `allowed_skew` from it. Readings and metrics always refer to the host's clock.
 ///
 /// A process may start with only one cluster, whose clock contradicts the host's. It then takes that cluster's time,
-/// because a host that has just started is more often wrong, unless the journal has a later write. The time is
-/// *disputed* until the host agrees or the other cluster responds.
+/// because a host that has just started is more often wrong, unless an earlier process or another proxy has
+/// seen a later time. The time is *disputed* until the host agrees or the other cluster responds.
 class ClockWatch {
   public:
     struct Options {
@@ -51,7 +51,7 @@ class ClockWatch {
         /// How far the clocks of other proxies are ahead of ours. Empty: there are none.
         std::function<Nanos()> proxies_ahead = {};
         OwnClock* own_clock = nullptr;  ///< null: the process uses the host's clock
-        std::int64_t written_at = 0;    ///< the wall time of a write of an earlier process, as late as is known
+        std::int64_t written_at = 0;    ///< an earlier process may have dated a write this late
     };
     /// A clock that is further ahead than that is wrong, and not followed: cells from the future would win for as long.
     static constexpr Nanos kMostLead = Seconds(60);
@@ -73,6 +73,8 @@ class ClockWatch {
     Nanos lead() const { return lead_; }
     /// While this is true, the age of a pending write is not known. Any thread.
     bool is_disputed() const { return trust_ == Trust::disputed; }
+    /// False until a cluster has told its time.
+    bool has_measured() const { return trust_ != Trust::unchecked; }
     const Notifier& dispute_ended() const { return dispute_ended_; }
     void collect(metrics::MetricWriter& out) const;
 
@@ -91,6 +93,8 @@ class ClockWatch {
     void take_clusters_time(const Readings& fresh);
     /// Decides the time of a process that has not seen two clocks agree yet.
     void check_first_time();
+    /// Returns from a disputed cluster's time to the host's if another proxy's clock agrees with that.
+    void follow_other_proxies();
     void warn_of_host();
     void judge(routing::Side side);
 
