@@ -402,7 +402,7 @@ void FleetNode::serve(admin::AdminServer& admin, admin::ApiOptions api, std::fun
     running.open_session = [this](routing::Side side) { return with_->context.cluster(side).session(); };
     running.router = [this] { return with_->proxy.router(); };
     running.reaches_both_clusters = [this] { return clusters_down().empty(); };
-    running.clock = proxy::lease_clock;
+    running.clock = [standing = membership_->standing()] { return standing->now(); };
     running.clusters_changed = with_->evidence.clusters_changed;
     leases_.emplace(std::move(running)).start();
 }

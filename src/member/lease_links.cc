@@ -13,7 +13,7 @@ sync::LeaseTable::Options LeaseLinks::options() {
     };
     options.lead_left = [standing = membership_.standing(), term = membership_.standing()->mark().term] {
         const auto now = standing->load();
-        return now.term == term ? now.leads_until - proxy::lease_clock() : Nanos(0);
+        return now.term == term ? now.leads_until - standing->now() : Nanos(0);
     };
     options.request_life = fleet::kRequestLife;
     return options;

@@ -307,7 +307,7 @@ proxy::FleetPart Membership::part() {
 void Membership::tell_shards() {
     const auto now = lease_clock();
     const auto standing = member_.standing(now);
-    const bool had_lease = standing_->load().leads(now);
+    const bool had_lease = standing_->leads();
     // What the leader before has changed last must be in our routes first.
     const bool has_routes = !store_.view().is_behind;
     const bool may_lead = has_routes && !gave_up_ && routed_ == member_.record().term;
@@ -317,8 +317,7 @@ void Membership::tell_shards() {
                    {standing.term, standing.round}, is_awake ? standing.awake_until : SteadyTime{});
     // Requests wait for the lease in the same queue as for an announcement. The post wakes them after settle_all() has
     // begun, which would wait for them otherwise. No client is served before the first settle.
-    if (settled_ && !had_lease && standing_->load().leads(now))
-        control_.post([&proxy = proxy_] { proxy.allow_writes({}); });
+    if (settled_ && !had_lease && standing_->leads()) control_.post([&proxy = proxy_] { proxy.allow_writes({}); });
     if (!std::exchange(publishing_, true)) gate_.spawn(publish());
 }
 

@@ -28,6 +28,8 @@ void keep_oldest_writes(ShareReport& report) {
 SteadyTime handed_over_at(const Backlog& backlog, const journal::Journal& journal, const Clock& clock) {
     const auto now = clock.now();
     if (backlog.is_empty()) return now;
+    // A spilled follow-up may be older than those in memory.
+    if (journal.resident_entries() < journal.owed_entries()) return {};
     std::optional<std::int64_t> oldest;
     for (const auto side : routing::kSides) {
         for (const auto& entry : journal.owed(sync::follow_up_stream(side), 1))
@@ -75,7 +77,7 @@ Task<Result<std::string>> ShareHolder::answer(fleet::MemberId from, Bytes bytes)
     keep_oldest_writes(report);
     if (call.slow_after) report.counts = co_await take_counts(*call.slow_after);
     if (call.term != term_ || call.number != number_) co_return fail(Errc::conflict, "a later call has come");
-    reported_at_ = proxy::lease_clock();
+    reported_at_ = membership_.standing()->now();
     has_returned_ = share_->writable.empty() && report.use.open.empty() && used_at_.empty();
     reported_.notify();
     co_return encode(report);

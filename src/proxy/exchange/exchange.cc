@@ -421,7 +421,7 @@ void Exchange::on_primary_end(const cql::FrameView* frame, const Error* error) {
 bool Exchange::retry_shared_read(const cql::FrameView* frame) {
     if (!request_.flags.is_shared || !request_.deadline.is_armed()) return false;
     // The leader may reach a cluster that this proxy cannot.
-    if (frame && shard_.share().holds(lease_clock())) [[likely]]
+    if (frame && shard_.holds_share()) [[likely]]
         return false;
     request_.flags.needs_leader = true;
     restart_read();

@@ -122,7 +122,7 @@ void ExchangePool::on_new_leader() {
 
 void ExchangePool::renew_share(ShareRenewal renewal, ShareUse& use) {
     // The leader may have changed a primary, and changed it back, without this proxy.
-    const bool has_lapsed = !shard_.share().holds(lease_clock()) || renewal.until == SteadyTime();
+    const bool has_lapsed = !shard_.holds_share() || renewal.until == SteadyTime();
     shard_.share().renew(std::move(renewal), use);
     auto& removals = shard_.stats().cell_removals;
     use.cell_removals.insert(use.cell_removals.end(), removals.begin(), removals.end());

@@ -46,7 +46,7 @@ struct ShareUse {
 
 struct ShareRenewal {
     SharePtr share = std::make_shared<const Share>();
-    SteadyTime until = {};   ///< on the lease_clock()
+    SteadyTime until = {};   ///< on Standing::now()
     std::int64_t floor = 0;  ///< A write at or below this timestamp goes to the leader.
     /// The leader has every follow-up that this proxy had stored by then.
     SteadyTime handed_over_at = {};
@@ -55,7 +55,7 @@ struct ShareRenewal {
 /// One shard's copy of the share, and its record of the writes that it has served.
 class ShardShare {
   public:
-    /// `now` is of the lease_clock().
+    /// `now` is of Standing::now().
     bool holds(SteadyTime now) const { return now < renewal_.until; }
     bool withholds(routing::ScopeId scope) const { return renewal_.share->withheld.contains(scope); }
     bool may_write(routing::ScopeId id) const { return renewal_.share->writable.contains(id); }

@@ -2,21 +2,14 @@
 
 #include <atomic>
 #include <cstdint>
-#include <ctime>
 #include <string_view>
 
 #include "base/clock.h"
+#include "fleet/rules.h"
 #include "fleet/standing.h"
+#include "proxy/forward/pause_meter.h"
 
 namespace penumbra::proxy {
-
-/// Of the clock that also goes on while the machine sleeps, and never the time of the turn: what a lease is measured
-/// by.
-inline SteadyTime lease_clock() {
-    timespec now{};
-    ::clock_gettime(CLOCK_BOOTTIME, &now);
-    return SteadyTime(Seconds(now.tv_sec) + Nanos(now.tv_nsec));
-}
 
 /// In the reply to a fleet message: the clusters that the receiver cannot reach.
 constexpr std::string_view kClustersDownOption = "PENUMBRA_CLUSTERS_DOWN";
@@ -44,33 +37,39 @@ constexpr ForwardMark kCallMark{.term = 1};
 /// request that is forwarded, or that only the leader may serve.
 class Standing {
   public:
+    /// The clock of this proxy's own permissions: the times of load(), its share and its leased splits.
+    SteadyTime now() const { return pauses_.now(); }
     fleet::Standing load() const {
         return {until(leads_until_), until(member_until_), term_, round_, until(awake_until_)};
     }
     /// Has the lease: may send such a request to the clusters, or give its answer.
-    bool leads() const { return load().leads(lease_clock()); }
+    bool leads() const { return load().leads(now()); }
     /// The leader counts on this proxy to hear of what begins to move.
-    bool is_member() const { return load().is_member(lease_clock()); }
+    bool is_member() const { return load().is_member(now()); }
     /// For requests that are forwarded from here.
     ForwardMark mark() const { return {term_, round_}; }
     /// Whether a leader takes a request with this mark. One that was stopped finds some whose clients have gone on
     /// since.
-    bool accepts(const ForwardMark& mark) const { return load().accepts(mark.term, mark.round, lease_clock()); }
+    bool accepts(const ForwardMark& mark) const { return load().accepts(mark.term, mark.round, now()); }
 
-    /// `mark`: of a follower the newest round that it has heard, of the leader the oldest that it accepts.
+    /// `mark`: of a follower the newest round that it has heard, of the leader the oldest that it accepts. The times
+    /// are of lease_clock().
     void set(SteadyTime leads_until, SteadyTime member_until, ForwardMark mark,
              SteadyTime awake_until = SteadyTime::max()) {
-        awake_until_ = awake_until.time_since_epoch().count();
+        pauses_.sample();
+        // A step of the clock refuses requests only until this call.
+        awake_until_ = pauses_.convert(awake_until, Nanos(0)).time_since_epoch().count();
         // The end of a lease that grows comes last: old requests must not meet the new lease and the old round.
         term_ = mark.term;
         round_ = mark.round;
-        member_until_ = member_until.time_since_epoch().count();
-        leads_until_ = leads_until.time_since_epoch().count();
+        member_until_ = pauses_.convert(member_until, fleet::kCutOff).time_since_epoch().count();
+        leads_until_ = pauses_.convert(leads_until, fleet::kLease).time_since_epoch().count();
     }
 
   private:
     static SteadyTime until(const std::atomic<std::int64_t>& end) { return SteadyTime(Nanos(end.load())); }
 
+    PauseMeter pauses_;
     std::atomic<std::int64_t> leads_until_{0}, member_until_{0}, awake_until_{0};
     std::atomic<std::uint64_t> term_{0}, round_{0};
 };

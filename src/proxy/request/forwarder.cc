@@ -20,7 +20,7 @@ FleetRoute route_in_fleet(ShardServices& shard, const ClientRequest& request, co
     if (request.is_prepare()) return {To::here};
     const auto& part = *shard.fleet();
     const auto standing = part.standing->load();
-    const auto now = lease_clock();
+    const auto now = part.standing->now();
     if (!standing.is_awake(now)) return {To::next_proxy, "this proxy was paused for several seconds"};
     // The leader may know more about a table that a follower has closed.
     const bool is_closed = request.traits.needs_screening && !part.leads && !closed_rows_refusal(request).empty();
@@ -97,7 +97,7 @@ void Forwarder::write_to(Bytes& out, std::int16_t stream) {
     edit.append_to(out);
     auto mark = shard_.fleet()->standing->mark();
     // A leader that gives no share may not know the bit.
-    if (request_.flags.is_drawn && shard_.share().holds(lease_clock())) mark.round |= kDrawnRead;
+    if (request_.flags.is_drawn && shard_.holds_share()) mark.round |= kDrawnRead;
     if (request_.flags.was_shadowed) mark.round |= kWasShadowed;
     add_mark(out, at, mark);
 }

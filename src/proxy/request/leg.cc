@@ -60,7 +60,7 @@ void Leg::submit(const Endpoint* node) {
         const Error error(Errc::unavailable, "the fleet may have a new leader");
         return end(LegOutcome::refused, nullptr, &error);
     }
-    if (request_.flags.is_shared && request_.is_write() && !shard_.share().holds(lease_clock())) [[unlikely]] {
+    if (request_.flags.is_shared && request_.is_write() && !shard_.holds_share()) [[unlikely]] {
         const Error error(Errc::unavailable, "this proxy has not heard from the leader of its fleet");
         return end(LegOutcome::refused, nullptr, &error);
     }

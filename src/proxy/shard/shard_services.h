@@ -107,6 +107,7 @@ class ShardServices {
     bool has_leader_link() const { return leader_ != nullptr; }
     WrittenScopes& written_scopes() { return written_; }
     ShardShare& share() { return share_; }
+    bool holds_share() const { return fleet_ && share_.holds(fleet_->standing->now()); }
     /// Whether these scopes or tables are announced, so that a shadowed write may be sent to them.
     bool may_write(std::span<const routing::ScopeId> scopes);
     /// Null without ProxyContext::recent_writes.
