@@ -239,6 +239,14 @@ void Cluster::set_hint_delay(std::optional<Nanos> delay) {
     state_->replication.set_hint_delay(delay);
 }
 
+void Cluster::lose_view_rows() {
+    state_->views_lost_at = options().clock->wall_micros();
+}
+
+void Cluster::set_sync_period(std::string period) {
+    state_->sync_period = std::move(period);
+}
+
 void Cluster::set_build_time(Nanos duration) {
     state_->build_time = duration;
 }

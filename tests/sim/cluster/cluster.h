@@ -131,6 +131,10 @@ class Cluster {
     /// An index or a view is built this long after its creation. The default is 0. Until then, reads by the index fail
     /// and the view has only the rows with a timestamp after its creation.
     void set_build_time(Nanos duration);
+    /// Each view loses its present rows, and its table keeps them. A view that is created later has them.
+    void lose_view_rows();
+    /// The settings show this commitlog_sync_period. It has no other effect.
+    void set_sync_period(std::string period);
     /// Ends the faults that have a duration or a count. Nodes that are marked down stay down.
     void heal();
 

@@ -210,16 +210,26 @@ TEST(Authority, ASourceThatLostRowsExpiresNoneOnTheTarget) {
     });
 }
 
+/// A verify waits for a build, so this one begins after it.
+void rebuild_view_slowly(Scenario& scenario) {
+    const auto& table = scenario.partition("acme").table();
+    auto& target = scenario.world().site(Side::target);
+    target.cluster().set_build_time(Seconds(20));
+    target.execute("DROP MATERIALIZED VIEW " + table.view_name());
+    target.execute(table.view_definition());
+    std::this_thread::sleep_for(Seconds(2));
+}
+
 TEST(Authority, AViewIsRefusedUntilTheSurvivorHasBuiltIt) {
     Scenario::play({"views", "deferred_indexes"}, [](Scenario& scenario) {
         auto& world = scenario.world();
-        world.site(Side::target).cluster().set_build_time(Seconds(20));
         for (const char* tenant : {"acme", "birch"}) {
             succeed(world, {"migration", "create", tenant, "--tenant", tenant});
             succeed(world, {"switch", tenant, "--to", "shadow_async"});
         }
         succeed(world, {"copy", "acme"});
         succeed(world, {"verify", "acme"});
+        rebuild_view_slowly(scenario);
         scenario.set_links(Side::source, network::cut);
         await_cluster(scenario, Side::source, "down");
         fail_over(world, {"failover", "acme", "--to", "target"});
@@ -231,8 +241,8 @@ TEST(Authority, AViewIsRefusedUntilTheSurvivorHasBuiltIt) {
 TEST(Authority, AForcedSwitchServesNoUnbuiltView) {
     Scenario::play({"views", "deferred_indexes"}, [](Scenario& scenario) {
         auto& world = scenario.world();
-        world.site(Side::target).cluster().set_build_time(Seconds(20));
         scenario.begin("acme", Phase::shadow_sync);
+        rebuild_view_slowly(scenario);
         succeed(world, {"switch", "acme", "--to", "target_primary", "--force", "--reason", "cannot wait"});
         scenario.expect_right_or_refused();
     });

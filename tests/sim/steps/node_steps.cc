@@ -121,6 +121,15 @@ void await_new_rows(World& world) {
     world.allow_scans();
 }
 
+/// Two new nodes of a primary may be an empty quorum, so Penumbra reads the ranges that they share.
+void allow_scans_after_second_join(World& world, Side side, std::size_t node) {
+    constexpr std::size_t kFirstSpare = 3;
+    const auto is_other_new_node = [node](std::size_t one) { return one != node && one >= kFirstSpare; };
+    if (serves_rows(world, side) &&
+        (node < kFirstSpare || std::ranges::any_of(world.site(side).members(), is_other_new_node)))
+        world.allow_scans();
+}
+
 void join_node(World& world, Dice& dice, Side side) {
     auto& site = world.site(side);
     const auto node = pick_spare(site, dice);
@@ -134,6 +143,7 @@ void join_node(World& world, Dice& dice, Side side) {
     site.cluster().join(*node, streams ? Streaming::yes : Streaming::no);
     site.start();
     if (!streams) return await_new_rows(world);
+    allow_scans_after_second_join(world, side, *node);
     if (dice.percent(50)) site.cluster().cleanup();
 }
 
@@ -164,6 +174,7 @@ void replace_node(World& world, Dice& dice, Side side) {
     site.kill(dead);
     std::this_thread::sleep_for(dice.between(Seconds(1), Seconds(10)));
     site.cluster().replace(dead, *spare);
+    allow_scans_after_second_join(world, side, *spare);
 }
 
 void repair(World& world, Dice& /*dice*/, Side side) {
@@ -189,6 +200,7 @@ void prepare_new_owners(World& world, Dice& dice, Side side) {
         note(world, side, node, "joins");
         world.disturbances.mark_survivable();
         site.cluster().join(node, Streaming::yes);
+        allow_scans_after_second_join(world, side, node);
         site.start();
         std::this_thread::sleep_for(Disturbances::kRecovery);
     }

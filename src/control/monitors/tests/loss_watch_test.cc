@@ -44,6 +44,13 @@ TEST(LossWatch, LaterFindingsAfterAJoinLeaveTheKeyspacesDoubtAsItIs) {
     });
 }
 
+TEST(RestartWatch, ASyncPeriodIsLongPastHalfOfTheRecentWrites) {
+    for (const auto* setting : {"10000", "10000ms", "15s", "0ms", "0h", ""})
+        EXPECT_FALSE(is_long_sync_period(setting)) << setting;
+    for (const auto* setting : {"15001", "60000ms", "16s", "1m", "1h"})
+        EXPECT_TRUE(is_long_sync_period(setting)) << setting;
+}
+
 /// Only tells when its nodes have started.
 struct StartedNodes final : ClusterView {
     Task<NodeStarts> node_starts(Deadline) override { co_return starts; }

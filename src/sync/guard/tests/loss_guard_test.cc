@@ -20,5 +20,25 @@ TEST(LossGuard, ARangeWithoutAQuorumHoldsBackOnlyItself) {
     EXPECT_FALSE(guard.is_checked(kSource, "three", at(50))) << "a node has returned";
 }
 
+TEST(LossGuard, AChangedReplicationHoldsBackOnlyItsKeyspace) {
+    constexpr auto kSource = routing::Side::source;
+    const auto schema_with = [](const char* replication) {
+        auto schema = std::make_shared<cql::Schema>();
+        schema->add_keyspace("one", replication);
+        schema->add_keyspace("two", "1");
+        return schema;
+    };
+    LossGuard guard([](routing::Side) { return std::uint64_t{0}; });
+    const auto raised = schema_with("3");
+    EXPECT_FALSE(guard.knows_replication(kSource, *raised, "two")) << "it may have changed before the start";
+    guard.set_schema(kSource, schema_with("1"));
+    EXPECT_FALSE(guard.knows_replication(kSource, *raised, "one"));
+    EXPECT_TRUE(guard.knows_replication(kSource, *raised, "two"));
+    const auto seen = guard.changed().version();
+    guard.set_schema(kSource, raised);
+    EXPECT_TRUE(guard.knows_replication(kSource, *raised, "one"));
+    EXPECT_NE(guard.changed().version(), seen);
+}
+
 }  // namespace
 }  // namespace penumbra::sync

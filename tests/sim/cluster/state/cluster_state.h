@@ -100,6 +100,8 @@ struct ClusterState {
     std::size_t logins = 0;
     std::optional<auth::Roles> cached_logins;  ///< if set, it decides logins in place of `roles`
     Nanos build_time{};
+    std::int64_t views_lost_at = 0;
+    std::string sync_period;  ///< see Cluster::set_sync_period()
     std::int64_t last_timestamp = 0;
 
     std::vector<Event> events;  ///< only grows; each server remembers how many it has sent

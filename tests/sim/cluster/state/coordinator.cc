@@ -22,7 +22,8 @@ Context context_of(ClusterState& cluster, Storage& storage, Ids& ids, const Opti
             ids,
             options,
             cluster.paging_format,
-            std::chrono::duration_cast<Micros>(cluster.build_time).count()};
+            std::chrono::duration_cast<Micros>(cluster.build_time).count(),
+            cluster.views_lost_at};
 }
 
 Replica& cached_schema_rows(ClusterState& cluster, const Table& table, const Catalog& catalog) {

@@ -136,6 +136,9 @@ Replica node_rows(const Table& table, const ClusterState& cluster, std::size_t n
         auth::add_role_rows(rows, cluster.roles);
     } else if (table.name == "settings") {
         if (cluster.options.has_passwords) auth::add_settings(rows, cluster.options);
+        if (!cluster.sync_period.empty())
+            rows.add({{"name", cql::encode_text("commitlog_sync_period")},
+                      {"value", cql::encode_text(cluster.sync_period)}});
         rows.add({{"name", cql::encode_text("statements_enabled")},
                   {"value", cql::encode_text(cluster.guardrails.empty() ? "true" : "false")}});
     }

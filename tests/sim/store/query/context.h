@@ -17,6 +17,7 @@ struct Context {
     const Options& options;
     std::uint64_t paging_format = 0;  ///< a paging state of another format is refused
     std::int64_t build_micros = 0;    ///< how long an index or a view takes to build
+    std::int64_t views_lost_at = 0;   ///< the views of that time lack the rows with an earlier timestamp
 
     bool is_built(std::int64_t created_at) const {
         return build_micros == 0 || created_at + build_micros <= options.now;

@@ -42,13 +42,14 @@ void add_row(const Table& view, const Table& base, const LiveRow& row, Replica& 
 
 Result<Replica> view_rows(const Table& view, const Context& context) {
     const auto base = context.catalog.table(view.keyspace, view.base);
-    const bool is_built = context.is_built(view.created_at);
+    auto oldest_shown = context.is_built(view.created_at) ? Tombstone::kNone : view.created_at;
+    if (view.created_at < context.views_lost_at) oldest_shown = context.views_lost_at;
     Replica rows;
     TRY(const auto keys, context.storage.keys(*base, {}));
     for (const auto& key : keys) {
         TRY(const auto partition, context.storage.read(*base, key, {}));
         for (const auto& row : LiveRows(*base, key, partition, context.options.seconds()).rows({})) {
-            if (is_built || newest_timestamp(row) >= view.created_at) add_row(view, *base, row, rows);
+            if (newest_timestamp(row) >= oldest_shown) add_row(view, *base, row, rows);
         }
     }
     return rows;

@@ -5,8 +5,8 @@
 
 namespace penumbra::sim {
 
-/// Derives the rows of a materialized view from its base table, so a view never differs from its base. A view that is
-/// not built yet has only the rows with a timestamp after its creation.
+/// Derives the rows of a materialized view from its base table, so no replica has a view of its own. A view that is
+/// not built yet has only the rows with a timestamp after its creation. See also Context::views_lost_at.
 Result<Replica> view_rows(const Table& view, const Context& context);
 
 }  // namespace penumbra::sim
