@@ -492,3 +492,32 @@ def test_a_rebuilt_cluster_is_recognised_adopted_and_refilled(tmp_path, connect,
         ledger.write(session, 1)
         assert not ledger.losses(session)
         site.assert_equal(ledger)
+
+
+@pytest.mark.slow
+def test_new_replicas_of_the_shadow_get_the_rows_of_a_view(penumbra, source, target, both, keyspace) -> None:
+    shadow, primary = both  # The three nodes are the shadow here.
+    for session in both:
+        session.execute("CREATE TABLE users (tenant text, id int, email text, PRIMARY KEY ((tenant, id)))", timeout=60)
+        session.execute("CREATE MATERIALIZED VIEW by_email AS SELECT * FROM users WHERE email IS NOT NULL"
+                        " AND tenant IS NOT NULL AND id IS NOT NULL PRIMARY KEY (email, tenant, id)", timeout=60)
+    emails = [(f"m{number}",) for number in range(100)]
+    for number, (email,) in enumerate(emails):
+        primary.execute("INSERT INTO users (tenant, id, email) VALUES ('acme', %s, %s)", (number, email))
+    process = penumbra(*FLAGS, source=target, target=source)
+    move(process, keyspace, "acme", "shadow_sync")
+    process.cli("verify", "acme")
+
+    def is_in(state: str) -> bool:
+        return process.cli("migration", "show", "acme", "-o", "json")["health"]["sync"] == state
+
+    jobs = process.cli("jobs", "-o", "json")
+    shadow.execute(f"ALTER KEYSPACE {keyspace} WITH replication = "
+                   "{'class': 'NetworkTopologyStrategy', 'replication_factor': 3}", timeout=60)
+    eventually(lambda: process.cli("jobs", "-o", "json") != jobs and is_in("in_step"), "a new proof", 120, 0.5)
+    for number in (1, 2, 3):
+        node = support.connect(f"{node_address(source, number)}:9042", consistency=ConsistencyLevel.LOCAL_ONE)
+        read = node.prepare(f"SELECT id FROM {keyspace}.by_email WHERE email = ?")
+        found = sum(result.one() is not None for _, result in execute_concurrent_with_args(node, read, emails))
+        node.cluster.shutdown()
+        assert found == len(emails), f"on node {number}"

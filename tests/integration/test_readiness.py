@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import itertools
+from concurrent.futures import ThreadPoolExecutor
+
 import pytest
 from support import eventually
 from tenants import FLAGS, advance, closed_gates, create, create_tables, move, rows
@@ -75,6 +78,33 @@ def test_a_deferred_view_survives_a_crash(penumbra, connect, both, keyspace) -> 
     read = f"SELECT town, id FROM {keyspace}.towns WHERE tenant = 'acme'"
     assert rows(connect(process), read) == rows(target, read) == rows(source, read)
     assert len(rows(target, read)) == 19
+
+
+@pytest.mark.slow
+def test_filters_and_clients_cause_no_difference_in_a_view(penumbra, connect, both, keyspace) -> None:
+    create_tables(
+        both,
+        "CREATE TABLE people (tenant text, id int, town int, tags set<int>, steps list<int>, PRIMARY KEY (tenant, id))",
+        "CREATE MATERIALIZED VIEW towns AS SELECT * FROM people WHERE tenant IS NOT NULL AND id > 10"
+        " AND town IS NOT NULL PRIMARY KEY (town, tenant, id)",
+        "CREATE MATERIALIZED VIEW ids AS SELECT tenant, id, town FROM people WHERE tenant IS NOT NULL"
+        " AND id IS NOT NULL AND town IS NOT NULL PRIMARY KEY (tenant, town, id)",
+    )
+    for tenant, number in itertools.product(("acme", "birch"), range(100)):
+        both[0].execute("INSERT INTO people (tenant, id, town, tags, steps) VALUES (%s, %s, %s, {1}, [2])",
+                        (tenant, number, number % 7 or None))
+    process = penumbra(*FLAGS)
+    move(process, keyspace, "acme", "shadow_sync")
+    session = connect(process)
+    update = session.prepare(f"UPDATE {keyspace}.people USING TTL 600 SET town = ? WHERE tenant = 'acme' AND id = ?")
+    with ThreadPoolExecutor(1) as pool:
+        verifies = pool.submit(lambda: [process.cli("verify", "acme") for _ in range(3)])
+        for turn in itertools.takewhile(lambda _: not verifies.done(), itertools.count()):
+            session.execute(update, (turn % 5, turn % 23))
+        verifies.result()
+    advance(process, "acme", "target_primary")
+    read = f"SELECT * FROM {keyspace}.ids WHERE tenant = 'acme'"
+    assert rows(both[1], read) == rows(both[0], read)
 
 
 @pytest.mark.cassandra_only("it edits a system table of the node")

@@ -97,6 +97,17 @@ TEST(ViewProof, AReplacedNodePutsItInDoubtAlthoughTheTableIsWhole) {
     });
 }
 
+TEST(ViewProof, NewReplicasPutItInDoubt) {
+    Scenario::play({"replicas"}, [](Scenario& scenario) {
+        Members members(scenario);
+        members.prove();
+        members.target().cluster().lose_view_rows();
+        members.target().execute(
+            "ALTER KEYSPACE shop WITH replication = {'class': 'NetworkTopologyStrategy', 'datacenter1': 4}");
+        members.expect_remedy();
+    });
+}
+
 TEST(ViewProof, AVerifyWaitsForTheBuild) {
     Scenario::play({"deferred_indexes"}, [](Scenario& scenario) {
         Members members(scenario);
