@@ -1,5 +1,6 @@
 #include "control/cluster_lifecycle.h"
 
+#include <algorithm>
 #include <map>
 
 #include <fmt/format.h>
@@ -11,6 +12,26 @@
 namespace penumbra::control {
 
 using routing::Side;
+
+namespace {
+
+/// The change of phase that ends a migration's use of the retired cluster.
+ChangeOrder change_without(Side retired, std::string migration) {
+    return {.migration = std::move(migration),
+            .command = retired == Side::source ? Command::complete : Command::cancel};
+}
+
+/// Refuses a command that would pass more than the operator has accepted.
+Status check_consent(const ClusterOrder& order, const ClusterReport& report) {
+    for (const auto& [name, situation] : report.situations) {
+        TRY(check_expectation(order.expectation, name, situation));
+    }
+    if (order.force || report.obstacles.empty()) return ok();
+    return fail(Errc::conflict, fmt::format("{}. To accept that, repeat the command with --force --reason TEXT",
+                                            first_items(report.obstacles, 3)));
+}
+
+}  // namespace
 
 std::vector<std::string> ClusterLifecycle::with_primary(Side side) const {
     std::vector<std::string> names;
@@ -36,6 +57,34 @@ Task<Status> ClusterLifecycle::audit(const ClusterOrder* order, std::string comm
     return coordinator_.note_in_audit(std::move(entry));
 }
 
+void ClusterLifecycle::add_lost_rows(Side rebuilt, ClusterReport& report) const {
+    const Situation uncopied{.closed_gates = std::set{std::string(to_string(MoveGate::copied))}};
+    const auto add = [&](const std::string& rows) {
+        report.obstacles.push_back(fmt::format(
+            "only the lost {} had {}, whose clients would read empty tables until you restore them from a backup",
+            routing::to_string(rebuilt), rows));
+    };
+    const auto lost = with_primary(rebuilt);
+    for (const auto& migration : lost) report.situations[migration] = uncopied;
+    if (!lost.empty()) add("the rows of " + first_names(lost, 1));
+
+    if (routing::primary_of(coordinator_.options().default_phase) != rebuilt || book_.catch_all()) return;
+    std::vector<std::string> outside;
+    for (const auto& table : known_tables(book_.tables(), coordinator_.surroundings().schemas())) {
+        const auto has_all_rows = [&table](const Migration* migration) {
+            return migration->scope.all_tenants() && migration->scope.covers_table(table.first, table.second);
+        };
+        const auto record = book_.tables().find(table);
+        const bool is_foreign = record != book_.tables().end() && record->second.origin == TableRecord::Origin::foreign;
+        if (!is_foreign && std::ranges::none_of(book_.pointers(), has_all_rows))
+            outside.push_back(table.first + "." + table.second);
+    }
+    // Without a record of any table, Penumbra cannot tell what the lost cluster had.
+    if (outside.empty() && !book_.tables().empty()) return;
+    report.situations["*"] = uncopied;
+    add("the rows outside migrations" + (outside.empty() ? "" : " in " + first_names(outside, 3)));
+}
+
 Task<Result<ClusterReport>> ClusterLifecycle::adopt(ClusterOrder order) {
     const auto turn = co_await commands_.take();
     if (!turn) co_return too_many();
@@ -56,6 +105,7 @@ Task<Result<ClusterReport>> ClusterLifecycle::adopt(ClusterOrder order) {
     CO_TRY(check_reason(order.force, order.reason));
 
     ClusterReport report{with_shadow(side), {}};
+    for (const auto& migration : report.migrations) report.situations[migration] = {};
     if (!hosts.empty()) {
         // An empty primary would make a repair delete the rows of its shadow.
         if (const auto shadowed = with_shadow(routing::other(side)); !shadowed.empty())
@@ -67,19 +117,12 @@ Task<Result<ClusterReport>> ClusterLifecycle::adopt(ClusterOrder order) {
             co_return fail(Errc::conflict,
                            fmt::format("only migrations can be copied again: restart with --phase {} first",
                                        routing::to_string(routing::only(routing::other(side)))));
-        if (const auto lost = with_primary(side); !lost.empty() && !order.force)
-            co_return fail(Errc::conflict,
-                           fmt::format("only the lost {} had the rows of {}, whose clients would read empty tables. "
-                                       "Restore them from a backup, then repeat with --force and a --reason",
-                                       name, first_names(lost, 1)));
-        if (routing::primary_of(coordinator_.options().default_phase) == side)
-            report.notes.push_back(fmt::format(
-                "Tenants and tables outside migrations use the new {}. It lacks their rows unless you restore them.",
-                name));
+        add_lost_rows(side, report);
         report.notes.push_back(
             fmt::format("Create the applications' roles on the new {} before you switch back.", name));
     }
     if (order.dry_run) co_return report;
+    CO_TRY(check_consent(order, report));
 
     auto done = co_await audit(&order, "adopt");
     record.is_retired = false;
@@ -111,13 +154,11 @@ Task<Status> ClusterLifecycle::replace(Side side, std::vector<std::string> hosts
     co_return co_await store(side, record);
 }
 
-Result<std::vector<std::string>> ClusterLifecycle::lifetime_notes(Side retired) const {
+std::vector<std::string> ClusterLifecycle::lifetime_notes(Side retired) const {
     std::map<std::string, std::vector<std::string>> names_by_detail;
     for (const auto& [id, migration] : book_.all()) {
         if (!routing::is_shadowed(migration.phase)) continue;
         const auto gate = coordinator_.facts().lifetimes_on(migration, routing::other(retired));
-        if (!gate.passed && coordinator_.surroundings().cluster(retired).is_up())
-            return fail(Errc::conflict, fmt::format("{}: lifetimes_over: {}", migration.name, gate.detail));
         if (!gate.detail.empty()) names_by_detail[gate.detail].push_back(migration.name);
     }
     std::vector<std::string> notes;
@@ -127,6 +168,29 @@ Result<std::vector<std::string>> ClusterLifecycle::lifetime_notes(Side retired) 
             fmt::format("{}: {}. After the retirement, only a DELETE ends such a row.", first_names(names, 1), detail));
     }
     return notes;
+}
+
+Task<void> ClusterLifecycle::add_closed_gates(Side retired, ClusterReport* report) {
+    std::map<std::string, std::vector<std::string>> names_by_obstacle;
+    for (const auto& migration : report->migrations) {
+        auto trial = change_without(retired, migration);
+        trial.dry_run = true;
+        auto tried = co_await coordinator_.change(trial);
+        if (tried.refusal) {
+            // Such a refusal comes before the gates, and a forced command would pass them too.
+            names_by_obstacle[tried.refusal->what].push_back(migration);
+            trial.force = true;
+            trial.reason = "a dry run";
+            tried = co_await coordinator_.change(trial);
+        }
+        report->situations[migration] = tried.situation();
+        for (const auto& gate : tried.gates) {
+            if (!gate.passed)
+                names_by_obstacle[fmt::format("{}: {}", to_string(gate.gate), gate.detail)].push_back(migration);
+        }
+    }
+    for (const auto& [obstacle, names] : names_by_obstacle)
+        report->obstacles.push_back(fmt::format("{}: {}", first_names(names, 1), obstacle));
 }
 
 Task<Result<ClusterReport>> ClusterLifecycle::retire(ClusterOrder order) {
@@ -157,8 +221,10 @@ Task<Result<ClusterReport>> ClusterLifecycle::retire(ClusterOrder order) {
                         serves_rest ? "the tenants and tables outside migrations (`penumbra finish` lists them)"
                                     : first_names(lost, 1)));
 
-    ClusterReport report{with_shadow(side), {}};
-    CO_TRY(report.notes, lifetime_notes(side));
+    CO_TRY(check_reason(order.force, order.reason));
+
+    ClusterReport report{with_shadow(side), lifetime_notes(side)};
+    co_await add_closed_gates(side, &report);
     if (!lost.empty())
         report.notes.push_back(fmt::format("Only the {} had the rows of {}. Their clients keep getting errors.", name,
                                            first_names(lost, 1)));
@@ -167,18 +233,23 @@ Task<Result<ClusterReport>> ClusterLifecycle::retire(ClusterOrder order) {
             fmt::format("Tenants and tables outside migrations get errors until you restart with --phase {}.",
                         routing::to_string(routing::only(survivor))));
     if (order.dry_run) co_return report;
+    CO_TRY(check_consent(order, report));
 
     auto done = co_await audit(&order, "retire");
     CO_TRY(done);
     for (const auto& migration : report.migrations) {
-        const ChangeOrder change{.migration = migration,
-                                 .command = side == Side::source ? Command::complete : Command::cancel,
-                                 .force = true,
-                                 .reason = fmt::format("the {} is retired", name),
-                                 .by = order.by};
+        auto change = change_without(side, migration);
+        change.force = order.force;
+        change.reason = fmt::format("the {} is retired", name);
+        change.by = order.by;
+        change.expectation = order.expectation ? Situations{{migration, order.expectation->at(migration)}}
+                                               : Situations{{migration, {report.situations[migration].phase}}};
         const auto changed = co_await coordinator_.change(change);
         if (changed.refusal) co_return fail(changed.refusal->in(migration));
     }
+    const auto is_shadowed = [](const Migration* migration) { return routing::is_shadowed(migration->phase); };
+    if (std::ranges::any_of(book_.pointers(), is_shadowed))
+        co_return fail(Errc::conflict, fmt::format("a migration has begun to use the {} meanwhile", name));
     auto record = book_.cluster(side);
     record.is_retired = true;
     done = co_await store(side, record);

@@ -1,6 +1,7 @@
 #pragma once
 
 #include "control/failover/health_monitor.h"
+#include "control/model/expectation.h"
 #include "runtime/turnstile.h"
 
 namespace penumbra::control {
@@ -13,11 +14,14 @@ struct ClusterOrder {
     bool force = false;
     std::string reason = {};
     std::string by = {};
+    Expectation expectation = std::nullopt;
 };
 
 struct ClusterReport {
     std::vector<std::string> migrations;
     std::vector<std::string> notes;
+    std::vector<std::string> obstacles = {};  ///< why the command requires --force
+    Situations situations = {};               ///< The rows outside migrations have the name "*".
 };
 
 /// Adopts a rebuilt cluster, retires a lost one, and brings shadows back in step. Lives on the control shard.
@@ -44,8 +48,12 @@ class ClusterLifecycle {
     /// The names of the migrations for which the cluster has that role.
     std::vector<std::string> with_primary(routing::Side side) const;
     std::vector<std::string> with_shadow(routing::Side side) const;
-    /// Names the copied rows that only the retired cluster could end. Fails if they expire and that cluster is up.
-    Result<std::vector<std::string>> lifetime_notes(routing::Side retired) const;
+    /// Names the copied rows that only the retired cluster could end.
+    std::vector<std::string> lifetime_notes(routing::Side retired) const;
+    /// Adds the rows that clients would no longer find on a cluster that is rebuilt.
+    void add_lost_rows(routing::Side rebuilt, ClusterReport& report) const;
+    /// Adds the closed gates of the changes of phase that a retirement makes.
+    Task<void> add_closed_gates(routing::Side retired, ClusterReport* report);
     Task<Status> audit(const ClusterOrder* order, std::string command);
     Task<Status> replace(routing::Side side, std::vector<std::string> hosts);
     /// Also wakes those who wait for a change of the clusters.

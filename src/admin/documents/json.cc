@@ -6,6 +6,7 @@
 #include <boost/json.hpp>
 #include <fmt/format.h>
 
+#include "admin/documents/expectation_json.h"
 #include "admin/documents/problem.h"
 
 namespace penumbra::admin {
@@ -173,6 +174,10 @@ json::object to_json(const control::FailoverOutlook& outlook, routing::Side to) 
             {"since", control::to_iso(outlook.since)}};
 }
 
+json::object to_json(const control::UnsafeFailover& failover) {
+    return {{"at", control::to_iso(failover.at)}, {"why", failover.why}};
+}
+
 json::object to_json(const control::Health& health, const control::Migration& migration) {
     const control::Takeover none;
     const auto& takeover = health.takeover ? *health.takeover : none;
@@ -198,6 +203,7 @@ json::object to_json(const control::Health& health, const control::Migration& mi
             {"armed", health.why_not_armed.empty()},
             {"why_not_armed", text_or_null(health.why_not_armed)},
             {"failed_over_at", optional_time(migration.sync.failed_over_at)},
+            {"unsafe_failover", migration.unsafe_failover ? json::value(to_json(*migration.unsafe_failover)) : nullptr},
             {"severity", control::to_string(health.severity)},
             {"summary", health.summary},
             {"next_action", text_or_null(health.next_action)},
@@ -289,6 +295,7 @@ json::object to_json(const control::ChangeReport& report) {
         if (!report.gates[i].passed) gates[i].as_object()["remedy"] = remedy_of(report.gates[i], report);
     }
     out["gates"] = std::move(gates);
+    if (report.dry_run && !report.refusal) out["expect"] = expectation_json({{report.migration, report.situation()}});
     if (report.to == routing::Phase::target_only) out["left_on_source"] = to_json(report.left_on_source);
     return out;
 }
@@ -396,6 +403,12 @@ Result<std::optional<T>> Body::take(std::string_view name, std::string_view expe
     auto converted = json::try_value_to<T>(*value);
     if (!converted) return fail(Errc::invalid_argument, fmt::format("\"{}\" must be {}", name, expected));
     return std::optional<T>(std::move(*converted));
+}
+
+std::vector<std::string> Body::names() const {
+    std::vector<std::string> all;
+    for (const auto& member : members_) all.emplace_back(member.key());
+    return all;
 }
 
 Result<std::optional<std::string>> Body::text(std::string_view name) {

@@ -25,6 +25,7 @@ boost::json::object to_json(const control::ChangeReport& report);
 boost::json::object to_json(const control::FinishReport& report);
 boost::json::array to_json(const std::vector<control::Remaining>& left);
 boost::json::object to_json(const control::FailoverOutlook& outlook, routing::Side to);
+boost::json::object to_json(const control::UnsafeFailover& failover);
 boost::json::object to_json(const control::AuditEntry& entry);
 boost::json::object to_json(const control::ClusterStatus& cluster);
 /// The answer to a dry run: the members that the command would answer with, and a sentence for people.
@@ -51,6 +52,9 @@ class Body {
     static Result<Body> parse(std::string_view text);
 
     bool has(std::string_view name) const { return members_.contains({name.data(), name.size()}); }
+    /// The same, but a null does not count.
+    bool has_value(std::string_view name) const { return has(name) && !members_.at(name).is_null(); }
+    std::vector<std::string> names() const;
     Result<std::optional<std::string>> text(std::string_view name);
     Result<std::string> text_or_empty(std::string_view name);
     /// The member "reason", of a limited length.

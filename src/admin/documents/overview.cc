@@ -85,6 +85,7 @@ struct Service {
     std::size_t without_shadow = 0;  ///< served, and the other cluster is away
     std::size_t unproven = 0;        ///< served, and the other cluster is up but may lack writes
     std::uint64_t at_risk = 0;
+    std::vector<const control::Migration*> unsafe;  ///< those whose failover may have lost writes
     std::optional<control::WallMicros> failed_over_at;
 };
 
@@ -93,6 +94,7 @@ Service service_of(const std::vector<RatedMigration>& all, const std::array<cont
     for (const auto& [migration, health] : all) {
         const auto primary = routing::primary_of(migration->phase);
         service.at_risk += health.at_risk_listed;
+        if (migration->unsafe_failover) service.unsafe.push_back(migration);
         service.failed_over_at = std::max(service.failed_over_at, migration->sync.failed_over_at);
         ++(health.is_served ? service.served_by[static_cast<std::size_t>(primary)] : service.unserved);
         if (!health.is_served || !routing::is_shadowed(migration->phase)) continue;
@@ -129,6 +131,11 @@ std::string exposure_text(const Service& service) {
     if (service.unproven > 0)
         parts.push_back(fmt::format("{} with an unverified shadow", plural(service.unproven, "migration")));
     if (service.at_risk > 0) parts.push_back(fmt::format("{} at risk", plural(service.at_risk, "write")));
+    if (const auto& unsafe = service.unsafe; !unsafe.empty()) {
+        parts.push_back(fmt::format("{}{}: {}; see `penumbra at-risk list`", unsafe[0]->name,
+                                    unsafe.size() > 1 ? fmt::format(" and {} more", unsafe.size() - 1) : "",
+                                    control::describe(*unsafe[0]->unsafe_failover)));
+    }
     return fmt::to_string(fmt::join(parts, "; "));
 }
 

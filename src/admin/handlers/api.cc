@@ -6,6 +6,7 @@
 #include <boost/json.hpp>
 #include <fmt/format.h>
 
+#include "admin/documents/expectation_json.h"
 #include "admin/documents/fleet_report.h"
 #include "admin/documents/json.h"
 #include "admin/documents/listing.h"
@@ -43,6 +44,7 @@ Result<control::ChangeOrder> parse_change(std::string name, Command command, std
     TRY(order.dry_run, body.boolean("dry_run"));
     TRY(order.force, body.boolean("force"));
     TRY(order.reason, body.reason());
+    TRY(order.expectation, parse_expectation(body));
     TRY(body.finish());
     return order;
 }

@@ -2,6 +2,7 @@
 #include <boost/json.hpp>
 #include <fmt/format.h>
 
+#include "admin/documents/expectation_json.h"
 #include "admin/documents/json.h"
 #include "admin/documents/listing.h"
 #include "admin/handlers/api.h"
@@ -57,7 +58,8 @@ boost::json::object cleanup_json(const control::CleanupPlan& plan) {
             {"tables", std::move(tables)},
             {"kept", std::move(kept)},
             {"views", std::move(views)},
-            {"obstacles", boost::json::array(plan.obstacles.begin(), plan.obstacles.end())}};
+            {"obstacles", boost::json::array(plan.obstacles.begin(), plan.obstacles.end())},
+            {"expect", expectation_json({{plan.migration, control::situation_of(plan)}})}};
 }
 
 Result<http::Response> preview_job(const control::Coordinator& coordinator, const std::string& name, JobKind kind,
@@ -98,6 +100,10 @@ Task<Result<http::Response>> Api::start_job(Call call, JobKind kind) {
         if (discards) mandate = control::RepairMandate::discard_newer;
         repair |= discards;
         CO_TRY(extent, extent_of(members));
+        CO_TRY(const auto expectation, parse_expectation(members));
+        if (const auto found = coordinator_.find(call.name())) {
+            CO_TRY(control::check_expectation(expectation, found->name, {found->phase}));
+        }
     }
     CO_TRY(const auto change, pace_of(members));
     CO_TRY(const bool dry_run, members.boolean("dry_run"));
@@ -118,6 +124,7 @@ Task<Result<http::Response>> Api::cleanup(Call call) {
     CO_TRY(order.confirm, members.text_or_empty("confirm"));
     CO_TRY(order.force, members.boolean("force"));
     CO_TRY(order.reason, members.text_or_empty("reason"));
+    CO_TRY(order.expectation, parse_expectation(members));
     CO_TRY(order.pace, pace_of(members));
     CO_TRY(members.finish());
     if (dry_run) {

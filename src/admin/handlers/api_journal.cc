@@ -3,6 +3,7 @@
 #include <boost/json.hpp>
 #include <fmt/format.h>
 
+#include "admin/documents/expectation_json.h"
 #include "admin/documents/json.h"
 #include "admin/documents/listing.h"
 #include "admin/handlers/api.h"
@@ -95,6 +96,7 @@ struct ParsedOrder {
     control::SetAsideOrder order;
     std::optional<std::string> confirm;
     bool all = false;
+    control::Expectation expectation;
 };
 
 Result<ParsedOrder> parse_order(const std::optional<std::string>& migration, std::string_view text) {
@@ -105,6 +107,7 @@ Result<ParsedOrder> parse_order(const std::optional<std::string>& migration, std
     TRY(parsed.order.reason, body.text_or_empty("reason"));
     TRY(parsed.confirm, body.text("confirm"));
     TRY(parsed.all, body.boolean("all"));
+    TRY(parsed.expectation, parse_expectation(body));
     TRY(parsed.order.dry_run, body.boolean("dry_run"));
     TRY(body.finish());
     return parsed;
@@ -178,6 +181,12 @@ Task<Result<http::Response>> Api::order_set_aside(Call call, SetAsideAction acti
     parsed.order.by = call.by;
     if (action == &control::SetAside::drop) {
         CO_TRY(check_drop(parsed));
+    }
+    if (parsed.expectation) {
+        if (!call.migration()) co_return fail(Errc::invalid_argument, "\"expect\" requires the path of one migration");
+        CO_TRY(const auto found, coordinator_.find(call.name()));
+        const control::Situation present{.phase = found.phase, .writes = coordinator_.owed(found).set_aside};
+        CO_TRY(control::check_expectation(parsed.expectation, found.name, present));
     }
     AWAIT_VALUE(const auto report, (options_.set_aside->*action)(parsed.order));
     if (!parsed.order.dry_run) co_return http::json_response(to_json(report));

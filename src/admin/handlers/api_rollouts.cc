@@ -3,6 +3,7 @@
 #include <boost/json.hpp>
 #include <fmt/format.h>
 
+#include "admin/documents/expectation_json.h"
 #include "admin/documents/json.h"
 #include "admin/documents/problem.h"
 #include "admin/handlers/api.h"
@@ -29,7 +30,7 @@ Result<Millis> duration_member(Body& body, std::string_view name) {
     return Millis(millis);
 }
 
-Result<control::Rollouts::Request> parse_rollout(const http::Request& asked) {
+Result<control::Rollouts::Request> parse_rollout(const http::Request& asked, control::Expectation& expectation) {
     TRY(auto body, Body::parse(asked.body));
     control::Rollouts::Request request;
     request.by = asked.by;
@@ -67,6 +68,7 @@ Result<control::Rollouts::Request> parse_rollout(const http::Request& asked) {
     TRY(request.dry_run, body.boolean("dry_run"));
     if (!request.would_create.empty() && !request.dry_run)
         return fail(Errc::invalid_argument, "\"would_create\" requires \"dry_run\"");
+    TRY(expectation, parse_expectation(body));
     TRY(body.finish());
     return request;
 }
@@ -182,7 +184,15 @@ Task<Result<http::Response>> Api::show_rollout(Call call) const {
 }
 
 Task<Result<http::Response>> Api::create_rollout(Call call) {
-    CO_TRY(auto asked, parse_rollout(call));
+    control::Expectation expectation;
+    CO_TRY(auto asked, parse_rollout(call, expectation));
+    control::Situations situations;
+    for (const auto& name : asked.migrations) {
+        const auto found = coordinator_.find(name);
+        if (!found) continue;  // Rollouts::create() refuses it.
+        situations[found->name].phase = found->phase;
+        CO_TRY(control::check_expectation(expectation, found->name, situations[found->name]));
+    }
     const bool dry_run = asked.dry_run;
     if (asked.spec.is_preloaded && !dry_run) {
         // The operator says that the target's rows came from the source.
@@ -197,6 +207,7 @@ Task<Result<http::Response>> Api::create_rollout(Call call) {
     AWAIT_VALUE(const auto created, options_.rollouts->create(std::move(asked)));
     auto out = with_plan(*created.rollout);
     out["joined"] = created.is_joined;
+    if (dry_run) out["expect"] = expectation_json(situations);
     out["dry_run"] = dry_run;
     co_return http::json_response(out);
 }

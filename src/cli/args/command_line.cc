@@ -165,7 +165,9 @@ class Parser {
             return complain("give either tenants or --rest");
         if (command_.verb == Verb::migration_edit && changes_nothing(command_))
             return complain("nothing to change: name tenants or tables, or give --purpose");
-        if (command_.force && command_.reason.find_first_not_of(" \t\n") == std::string::npos) {
+        // An outage leaves no time for a reason. The audit log gets the verdict.
+        if (command_.force && command_.verb != Verb::failover &&
+            command_.reason.find_first_not_of(" \t\n") == std::string::npos) {
             return complain("--force requires --reason TEXT, which is kept in the audit log");
         }
         if ((command_.verb == Verb::undo_restore || command_.verb == Verb::undo_drop) &&

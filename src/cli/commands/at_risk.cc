@@ -20,7 +20,10 @@ Exit drop_at_risk(Session& session) {
                           command.all ? json::object{{"all", true}} : json::object{{"migration", command.name}}};
     if (command.dry_run) return preview(session, request);
     REPLY_OR_EXIT(const auto reply, session.ask(request));
-    session.print(reply, counted(count(reply.document, "done"), "write") + " dropped from the at-risk list\n");
+    const auto failovers = list(reply.document, "failovers").size();
+    session.print(reply, counted(count(reply.document, "done"), "write") +
+                             (failovers > 0 ? " and " + counted(failovers, "unsafe failover") : "") +
+                             " dropped from the at-risk list\n");
     return Exit::done;
 }
 
@@ -46,6 +49,7 @@ Exit run_at_risk(Session& session) {
     if (command.verb == Verb::at_risk_drop) return drop_at_risk(session);
     const auto filter = command.name.empty() ? "" : "&migration=" + http::encode_segment(command.name);
     json::array all;
+    json::array failovers;
     std::uint64_t listed = 0;
     std::uint64_t after = 0;
     for (bool more = true; more;) {
@@ -62,15 +66,23 @@ Exit run_at_risk(Session& session) {
             }
         }
         more = after > before;
+        failovers = list(reply.document, "failovers");
     }
     if (command.format == Format::json) {
-        out << json::object{{"at_risk", std::move(all)}} << '\n';
-    } else if (listed == 0) {
-        if (!command.is_brief)
-            out << "The at-risk list is empty. A failover adds the writes that it cannot apply exactly.\n";
-    } else {
-        out << fmt::format("\n{} may be missing or inexact.\nNext: check these rows, then `penumbra at-risk drop {}`\n",
-                           counted(listed, "write"), command.name.empty() ? "--all" : printable(command.name));
+        out << json::object{{"at_risk", std::move(all)}, {"failovers", std::move(failovers)}} << '\n';
+        return Exit::done;
+    }
+    if (listed > 0) out << fmt::format("\n{} may be missing or inexact.\n", counted(listed, "write"));
+    for (const auto& one : failovers) {
+        out << fmt::format("{}: the failover at {} may have lost writes: {}\n", text(one, "migration"), text(one, "at"),
+                           text(one, "why"));
+    }
+    if (listed > 0 || !failovers.empty()) {
+        out << fmt::format("Next: check {}, then `penumbra at-risk drop {}`\n",
+                           listed > 0 ? "these rows" : "what the applications lack",
+                           command.name.empty() ? "--all" : printable(command.name));
+    } else if (!command.is_brief) {
+        out << "The at-risk list is empty. A failover adds the writes that it cannot apply exactly.\n";
     }
     return Exit::done;
 }

@@ -41,6 +41,8 @@ Exit run_cleanup(Session& session) {
     auto looking = request;
     looking.body["dry_run"] = true;
     REPLY_OR_EXIT(const auto plan, session.ask(looking));
+    // The question for several migrations has shown an earlier plan.
+    if (command.dry_run || session.expectation().is_null()) session.expect(member_or_null(plan.document, "expect"));
     if (command.dry_run) {
         session.print(plan,
                       render_cleanup_plan(command, plan.document) + (command.is_brief ? "" : "Nothing was changed.\n"));
@@ -59,7 +61,7 @@ Exit run_cleanup(Session& session) {
                               fmt::format("Type the migration's name on a terminal, or give --confirm {}.", name));
     }
     request.body["confirm"] = typed;
-    return JobFollower(session).start_and_follow(request, "cleanup");
+    return JobFollower(session).start_and_follow(session.as_shown(request), "cleanup");
 }
 
 }  // namespace penumbra::cli

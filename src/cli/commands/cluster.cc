@@ -12,6 +12,10 @@ namespace penumbra::cli {
 
 namespace {
 
+bool lacks_force(const Command& command, const boost::json::value& report) {
+    return !command.force && !list(report, "obstacles").empty();
+}
+
 Request cluster_request(const Command& command) {
     Request request{Method::post,
                     fmt::format("/v1/clusters/{}/{}", command.cluster, command.action),
@@ -32,6 +36,9 @@ std::string cluster_report(const Command& command, const boost::json::value& rep
     if (migrations.size() > kNamesShown) out += fmt::format(" and {} more", grouped(migrations.size() - kNamesShown));
     out += ".\n";
     for (const auto& note : list(report, "notes")) out += fmt::format("Note: {}\n", text(note, ""));
+    for (const auto& one : list(report, "obstacles"))
+        out += fmt::format("{}: {}\n", truth(report, "dry_run") ? "It requires --force" : "Passed by force",
+                           text(one, ""));
     return out;
 }
 
@@ -41,8 +48,12 @@ std::optional<Exit> confirm_cluster(Session& session) {
     auto request = cluster_request(command);
     request.body["dry_run"] = true;
     REPLY_OR_EXIT(const auto reply, session.ask(request));
-    session.err() << cluster_report(command, reply.document)
-                  << (command.verb == Verb::cluster_adopt
+    session.err() << cluster_report(command, reply.document);
+    if (lacks_force(command, reply.document))
+        return session.refuse("conflict", "a gate is closed; nothing was changed",
+                              "To accept that, add --force --reason TEXT.");
+    session.expect(member_or_null(reply.document, "expect"));
+    session.err() << (command.verb == Verb::cluster_adopt
                           ? "Penumbra writes the schema and the rows to this cluster."
                           : "Penumbra stops writing to this cluster and drops its pending writes.");
     return session.confirm(fmt::format("\nType '{}' to continue: ", command.cluster), command.cluster);
@@ -55,11 +66,13 @@ Exit run_cluster(Session& session) {
     if (!command.dry_run && session.is_attended()) {
         if (const auto end = confirm_cluster(session)) return *end;
     }
-    REPLY_OR_EXIT(const auto reply, session.ask(cluster_request(command)));
-    const auto* next =
-        command.dry_run ? "Nothing was changed. Next: the same command without --dry-run\n" : "Next: penumbra status\n";
+    REPLY_OR_EXIT(const auto reply, session.ask(session.as_shown(cluster_request(command))));
+    const bool is_refused = command.dry_run && lacks_force(command, reply.document);
+    const auto* next = is_refused        ? "Nothing was changed. Without --force --reason TEXT it would be refused.\n"
+                       : command.dry_run ? "Nothing was changed. Next: the same command without --dry-run\n"
+                                         : "Next: penumbra status\n";
     session.print(reply, cluster_report(command, reply.document) + next);
-    return Exit::done;
+    return is_refused ? Exit::refused : Exit::done;
 }
 
 }  // namespace penumbra::cli

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <map>
 #include <ostream>
 #include <set>
 #include <sstream>
@@ -75,7 +76,12 @@ class ForEach {
                                    "");
         }
         for (const auto& one : chosen.migrations) {
-            if (!is_already_there(command_, text(one, "phase"))) names_.push_back(text(one, "name"));
+            if (is_already_there(command_, text(one, "phase"))) continue;
+            const auto& name = names_.emplace_back(text(one, "name"));
+            auto& situation = situations_[name].emplace_object()[name].emplace_object();
+            situation["phase"] = text(one, "phase");
+            if (command_.verb == Verb::set_aside_drop && command_.entries.empty())
+                situation["writes"] = count(one, "set_aside");
         }
         skipped_ = chosen.migrations.size() - names_.size();
         return std::nullopt;
@@ -89,9 +95,10 @@ class ForEach {
         auto& err = session_.err();
         const auto number = std::to_string(names_.size());
         auto typed = command_.confirm;
+        has_asked_ = asks;
         if (asks) {
             for (const auto& name : names_) {
-                if (!deletes) {
+                if (!deletes && !command_.force) {
                     err << name << '\n';
                     continue;
                 }
@@ -124,9 +131,13 @@ class ForEach {
         return one;
     }
 
-    Exit run(Command one, std::ostream& out, std::ostream& err) const {
+    Exit run(Command one, std::ostream& out, std::ostream& err) {
+        auto& shown = situations_[one.name];
         Session own(std::move(one), session_.client().address(), unattended_, out, err);
-        return row_.run(own);
+        if (has_asked_) own.expect(shown);
+        const auto exit = row_.run(own);
+        if (has_asked_) shown = own.expectation();
+        return exit;
     }
 
     Exit run_and_print(const std::string& name) {
@@ -180,6 +191,9 @@ class ForEach {
     const Command& command_ = session_.command();
     Surroundings unattended_ = session_.around();
     std::vector<std::string> names_;  ///< without those that are skipped
+    /// What the question has shown of each migration. A dry run adds to it.
+    std::map<std::string, boost::json::value> situations_;
+    bool has_asked_ = false;
     std::size_t skipped_ = 0;
     std::vector<std::string> left_;
     std::set<std::string> said_;  ///< errors, without the name of their migration

@@ -77,6 +77,11 @@ std::optional<Exit> Session::confirm(const std::string& question, const std::str
     return Exit::refused;
 }
 
+Request Session::as_shown(Request request) const {
+    if (!expectation_.is_null()) request.body["expect"] = expectation_;
+    return request;
+}
+
 void Session::print(const Reply& reply, const std::string& for_people) {
     if (command_.format != Format::json) {
         out_ << for_people;

@@ -4,6 +4,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <variant>
 #include <vector>
 
@@ -55,6 +56,11 @@ class Session {
     std::string prompt(const std::string& question);
     /// Prompts, and returns an exit status unless the user types `word`.
     std::optional<Exit> confirm(const std::string& question, const std::string& word);
+    /// What the user has been shown, as the API's member "expect". Null if nothing.
+    const boost::json::value& expectation() const { return expectation_; }
+    void expect(boost::json::value shown) { expectation_ = std::move(shown); }
+    /// Makes the server refuse the request if what was shown no longer holds.
+    Request as_shown(Request request) const;
 
     void print(const Reply& reply, const std::string& for_people);
     /// Prints nothing with `-o json`, whose output is one document.
@@ -73,6 +79,7 @@ class Session {
     AdminClient client_;
     const Surroundings& around_;
     bool has_answered_ = false;
+    boost::json::value expectation_;
     const Glyphs glyphs_ = Glyphs::of(around_.terminal.utf8);
     std::ostream& out_;
     std::ostream& err_;

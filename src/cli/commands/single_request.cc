@@ -6,6 +6,7 @@
 
 #include "cli/commands/dry_run.h"
 #include "cli/commands/phase_stepper.h"
+#include "cli/render/remedy.h"
 #include "cli/text/json_view.h"
 
 namespace penumbra::cli {
@@ -50,8 +51,14 @@ std::optional<Exit> confirm_completion(Session& session, Request request) {
     request.body["dry_run"] = true;
     REPLY_OR_EXIT(const auto reply, session.accept(session.client().send(request), Method::get));
     const auto& document = reply.document;
-    if (has_closed_gate(document) && !command.force) return std::nullopt;  // the order itself is refused, and audited
     const auto name = text(document, "name");
+    // The gate may open at any moment, so the command itself must not be sent without a confirmation.
+    if (has_closed_gate(document) && !command.force) {
+        session.refuse("conflict", fmt::format("{} stays in {}: a gate is closed", name, text(document, "from")), "");
+        session.err() << render_gates(document, session.glyphs()) << remedy_of(document, command);
+        return Exit::refused;
+    }
+    session.expect(member_or_null(document, "expect"));
     session.err() << render_gates(document, session.glyphs()) << render_left_on_source(document);
     return session.confirm(
         fmt::format("There is no way back from target_only. Type the migration's name ({}) to continue: ", name), name);
@@ -73,7 +80,8 @@ Handler orders_rejected(const char* done) {
         if (command.all) body["all"] = true;
         if (!command.confirm.empty()) body["confirm"] = command.confirm;
         if (command.dry_run) return preview(session, request);
-        return send_and_tell(session, request, [done](const auto& it) { return render_set_aside_report(it, done); });
+        return send_and_tell(session, session.as_shown(request),
+                             [done](const auto& it) { return render_set_aside_report(it, done); });
     };
 }
 
@@ -140,9 +148,11 @@ Exit run_phase_change(Session& session) {
     if (command.verb == Verb::complete && !command.dry_run && session.is_attended()) {
         if (const auto end = confirm_completion(session, request)) return *end;
     }
+    request = session.as_shown(std::move(request));
     const bool may_complete = command.verb == Verb::complete || command.verb == Verb::switch_;
     auto sent = may_complete ? PhaseStepper(session).change_phase(request) : session.client().send(request);
     REPLY_OR_EXIT(const auto reply, session.accept(std::move(sent), request.method));
+    if (command.dry_run) session.expect(member_or_null(reply.document, "expect"));
     return tell_reply(session, reply, [&](const json::value& it) {
         return (command.is_brief ? render_change_briefly : render_change)(it, command.force, session.glyphs());
     });

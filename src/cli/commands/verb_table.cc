@@ -424,41 +424,45 @@ const VerbRow kVerbs[] = {
       kReason, kDetach, kRate, kParallelism}},
     {Verb::failover, Topic::outage, Takes::selection, run_failover, "failover", "[NAME]...",
      "Make the surviving cluster the primary, in one step",
-     "It works from any shadowed phase, never waits for the lost cluster, and does not prompt.\n"
+     "It works from any shadowed phase, and never waits for the lost cluster.\n"
      "--to target ends in target_primary, --to source in shadow_sync. Each migration gets a verdict:\n"
      "  safe        the survivor has every write that Penumbra acknowledged\n"
      "  pending     the survivor gets the missing writes from the journal first\n"
      "  at risk     some writes cannot be applied exactly; `penumbra at-risk list` has their keys afterwards\n"
      "  unknown     Penumbra cannot tell whether the survivor has every write\n"
      "  not copied  the survivor has no complete copy; the migration is not moved\n"
+     "`at risk` and `unknown` require --force, or a yes to one question on a terminal. The others move anyway.\n"
      "Exit status 1: the server refused, or a migration is not copied. A dry run has the same exit status.\n\n"
      "Examples:\n"
      "  penumbra failover --all --to target --dry-run\n"
      "  penumbra failover --all --to target --reason 'INC-42: the source is lost'\n"
      "  penumbra failover acme 'shop-*' --to source",
      {{"--to target|source", &Command::cluster, "The surviving cluster", OneOf{"target", "source"}},
+      {"--force", &Command::force, "Also move migrations that are at risk or unknown; writes may be lost"},
       dry_run("Show the verdicts and change nothing"), kReason}},
     {Verb::at_risk_list, Topic::outage, Takes::each_or_server, run_at_risk, "at-risk list", "[NAME]",
      "List the writes that a failover could not apply exactly",
-     "Each entry has the table, the key, the reason and, if it is known, the statement.\n\n"
+     "Each entry has the table, the key, the reason and, if it is known, the statement.\n"
+     "The list ends with the failovers that may have lost writes.\n\n"
      "Examples:\n  penumbra at-risk list\n  penumbra at-risk list acme -o json | jq -r '.at_risk[].key'"},
     {Verb::at_risk_drop, Topic::outage, Takes::each_or_server, run_at_risk, "at-risk drop", "[NAME]",
      "Clear that list after you have checked the rows",
-     "The entries are deleted for good. The clusters do not change.\n\n"
+     "The entries are deleted for good, and `status` stops warning of an unsafe failover. The clusters do not change.\n\n"
      "Examples:\n  penumbra at-risk drop acme\n  penumbra at-risk drop --all", {dry_run()}},
     {Verb::cluster_adopt, Topic::outage, Takes::nothing, run_cluster, "cluster adopt", "SIDE",
      "Accept a rebuilt source or target, and refill it",
      "Penumbra copies the schema, which may take minutes. The server then copies and verifies every migration\n"
      "whose shadow this cluster is. The command also takes a retired cluster back. On a terminal it asks first.\n\n"
      "Examples:\n  penumbra cluster adopt source --dry-run\n  penumbra cluster adopt source",
-     {{"--force", &Command::force, "Adopt it although it is a migration's primary; requires --reason"},
+     {{"--force", &Command::force, "Adopt it although only the lost cluster had some rows; requires --reason"},
       kSide, kShowAffected, kReason}},
     {Verb::cluster_retire, Topic::outage, Takes::nothing, run_cluster, "cluster retire", "SIDE",
      "Stop using a cluster that is lost or left, and silence its alarms",
      "Penumbra completes (source) or cancels (target) every migration whose shadow this cluster is, and drops the\n"
-     "writes that are pending for it. Fail over first: a primary is refused. On a terminal it asks first.\n\n"
-     "Examples:\n  penumbra cluster retire source --dry-run\n  penumbra cluster retire source --reason INC-42",
-     {kSide, kShowAffected, kReason}},
+     "writes that are pending for it. Fail over first: a primary is refused. On a terminal it asks first.\n"
+     "The gates of these changes apply, so a lost source usually requires --force.\n\n"
+     "Examples:\n  penumbra cluster retire source --dry-run\n  penumbra cluster retire source --force --reason INC-42",
+     {kOverrideGates, kSide, kShowAffected, kReason}},
     {Verb::debug_bundle, Topic::tools, Takes::nothing, run_debug_bundle, "debug bundle", "FILE",
      "Collect diagnostics for a support ticket",
      "The archive has the version, settings, status, migrations, jobs, audit log, metrics and host details.\n"

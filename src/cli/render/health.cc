@@ -178,6 +178,10 @@ void add_health(Table& table, const json::value& migration) {
     }
     table.add({"client errors", client_errors_of(migration) + " in the last minute"});
     if (const auto at = text_or_empty(migration, "health/failed_over_at"); !at.empty()) table.add({"failed over", at});
+    if (const auto* unsafe = find_object(migration, "health/unsafe_failover")) {
+        table.add({"possible loss", fmt::format("the failover at {} may have lost writes: {}", text(*unsafe, "at"),
+                                                text(*unsafe, "why"))});
+    }
 }
 
 bool is_retired(const json::value& cluster) {

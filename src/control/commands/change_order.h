@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "control/checks/left_behind.h"
+#include "control/model/expectation.h"
 #include "control/model/workflow.h"
 #include "sync/sample/sample_size.h"
 
@@ -20,6 +21,7 @@ struct ChangeOrder {
     std::string reason;
     std::string by = {};                                ///< who orders it, for the audit log; empty: not known
     sync::SampleSize sample = sync::SampleSize::dense;  ///< before a change of the primary
+    Expectation expectation = std::nullopt;
 };
 
 struct ChangeReport {
@@ -35,6 +37,14 @@ struct ChangeReport {
     std::vector<Remaining> left_on_source;
     /// Why nothing was changed; the gates then say more.
     std::optional<Error> refusal;
+
+    Situation situation() const {
+        Situation present{.phase = from, .closed_gates = std::set<std::string>()};
+        for (const auto& gate : gates) {
+            if (!gate.passed) present.closed_gates->emplace(to_string(gate.gate));
+        }
+        return present;
+    }
 };
 
 }  // namespace penumbra::control

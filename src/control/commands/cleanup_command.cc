@@ -10,6 +10,11 @@
 
 namespace penumbra::control {
 
+Situation situation_of(const CleanupPlan& plan) {
+    return {.phase = routing::only(routing::other(plan.cluster)),
+            .closed_gates = std::set<std::string>(plan.obstacles.begin(), plan.obstacles.end())};
+}
+
 Task<Result<CleanupPlan>> CleanupCommand::make_plan(const Migration* migration, Counters counters) {
     const auto left = cluster_left_by(*migration);
     CO_TRY(left);
@@ -81,6 +86,7 @@ Task<Result<JobView>> CleanupCommand::start(CleanupOrder order) {
             fmt::format("a cleanup permanently deletes rows from the {}; confirm it with the migration's name ({})",
                         routing::to_string(planned.cluster), migration.name));
     }
+    CO_TRY(check_expectation(order.expectation, migration.name, situation_of(planned)));
     CO_TRY(check_reason(order.force, order.reason));
     if (!planned.obstacles.empty() && !order.force) {
         co_return fail(Errc::conflict, fmt::format("{}: {}. --force with a --reason deletes the rows anyway",

@@ -7,6 +7,7 @@
 #include "control/commands/command_queue.h"
 #include "control/failover/health_monitor.h"
 #include "control/model/cleanup_plan.h"
+#include "control/model/expectation.h"
 #include "control/route_publisher.h"
 #include "control/store/cleanup_log.h"
 
@@ -20,7 +21,11 @@ struct CleanupOrder {
     std::string by = {};
     bool force = false;  ///< overrides CleanupPlan::obstacles
     std::string reason = {};
+    Expectation expectation = std::nullopt;
 };
+
+/// The obstacles of a plan count as closed gates.
+Situation situation_of(const CleanupPlan& plan);
 
 /// `penumbra cleanup`. Lives on the control shard.
 ///

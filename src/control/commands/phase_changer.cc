@@ -82,10 +82,13 @@ Task<ChangeReport> PhaseChanger::confirm(Migration migration, ChangeOrder order)
     const auto keys = check_restored_keys(migration, book_.tables(), surroundings_.schemas(), options_.tenant_column,
                                           book_.pointers());
     if (!keys) report.refusal = keys.error();
-    if (keys && !goal) report = co_await try_change(order, nullptr);
+    if (const auto holds = check_expectation(order.expectation, migration.name, {migration.phase}); !holds)
+        report.refusal = holds.error();
+    if (!report.refusal && !goal) report = co_await try_change(order, nullptr);
     // Its requests are refused meanwhile, so none sees the phases in between.
     for (auto phase = migration.phase; goal && phase != *goal && !order.dry_run && !report.refusal; phase = report.to) {
         auto step = order;
+        step.expectation.reset();
         step.to = routing::kPhases[static_cast<std::size_t>(phase) + (phase < *goal ? 1 : -1)];
         report = co_await try_change(std::move(step), nullptr);
     }
@@ -146,6 +149,8 @@ Task<ChangeReport> PhaseChanger::try_change(ChangeOrder order, Lacks* lacks) {
     const auto planned = plan(migration.phase, order.command, order.to);
     if (!planned) refusal = planned.error().in(migration.name);
     if (const auto known = check_confirmed(migration); !known && !order.force) refusal = known.error();
+    if (const auto holds = check_expectation(order.expectation, migration.name, {migration.phase}); !holds)
+        refusal = holds.error();
     if (!refusal && !order.force && planned.value().to == Phase::target_only && migration.purpose == Purpose::standby)
         refusal =
             Error(Errc::conflict, fmt::format("{0} is a standby. To leave the source for good, first run `penumbra "
@@ -206,6 +211,8 @@ Task<ChangeReport> PhaseChanger::try_change(ChangeOrder order, Lacks* lacks) {
             report.left_on_source = co_await look(&surroundings_.source, std::move(survey), facts.source.problem, by);
         }
         if (order.dry_run) co_return report;
+        if (const auto holds = check_expectation(order.expectation, migration.name, report.situation()); !holds)
+            refusal = holds.error();
         if (!all_passed(report.gates) && !order.force) {
             refusal = Error(Errc::conflict, fmt::format("{} stays in {}: {}", migration.name,
                                                         routing::to_string(move.from), first_closed(report.gates)));

@@ -5,8 +5,11 @@
 #include <set>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <fnmatch.h>
 
+#include "base/plural.h"
+#include "control/model/listing.h"
 #include "control/model/refusals.h"
 #include "control/model/workflow.h"
 #include "control/readiness/rights_check.h"
@@ -43,6 +46,35 @@ Takeover with_new_rights(const TakeoverPtr& assessed, const routing::Scope& scop
     if (!its.empty() && std::ranges::count(takeover.obstacles, gate, &Obstacle::gate) == 0)
         takeover.obstacles.push_back({std::string(gate), describe(its)});
     return takeover;
+}
+
+/// The gates that make the verdict `unknown`.
+std::set<std::string> gates_against_failover(const Health& health, const Takeover& takeover) {
+    std::set<std::string> gates;
+    if (!health.is_whole) gates.emplace(to_string(MoveGate::in_step));
+    if (health.awaits_roles) gates.emplace(to_string(MoveGate::users_ready));
+    for (const auto& obstacle : takeover.obstacles) gates.insert(obstacle.gate);
+    return gates;
+}
+
+std::string risk_of(const FailoverReport::Item& item, const Health& health) {
+    if (item.verdict <= FailoverVerdict::pending) return {};
+    std::vector<std::string> causes;
+    if (!health.is_whole && !health.unknown_reason.empty()) causes.push_back(health.unknown_reason);
+    if (health.at_risk > 0) causes.push_back(plural(health.at_risk, "write") + " could not be applied exactly");
+    if (!item.closed_gates.empty())
+        causes.push_back(fmt::format("closed gates: {}", fmt::join(item.closed_gates, ", ")));
+    return fmt::format("its verdict was {} ({})", to_string(item.verdict), fmt::join(causes, "; "));
+}
+
+/// Whether the migration's mark is that of its last failover.
+bool is_last_failover_unsafe(const Migration& migration) {
+    return migration.unsafe_failover && migration.unsafe_failover->at >= migration.sync.failed_over_at;
+}
+
+/// The reason of an audit entry: the operator's words, and what may be lost.
+std::string with_possible_loss(const std::string& reason, const std::string& risk) {
+    return fmt::format("{}{}the failover may have lost writes: {}", reason, reason.empty() ? "" : "; ", risk);
 }
 
 }  // namespace
@@ -136,7 +168,45 @@ FailoverReport::Item Failover::assess(const Migration& migration, Side to, const
     if (routing::primary_of(migration.phase) != to && health.is_copied)
         takeover = with_new_rights(health.takeover, migration.scope, gained);
     auto outlook = failover_outlook(health, takeover, to);
-    return item(outlook.verdict, std::move(outlook.detail));
+    auto assessed = item(outlook.verdict, std::move(outlook.detail));
+    assessed.closed_gates = gates_against_failover(health, takeover);
+    assessed.risk = risk_of(assessed, health);
+    return assessed;
+}
+
+FailoverReport::Item Failover::judge(const Migration& migration, const FailoverOrder& order,
+                                     const std::vector<NewRight>& gained) const {
+    auto item = assess(migration, order.to, gained);
+    if (!item.can_move()) return item;
+    if (const auto holds = check_expectation(order.expectation, migration.name, item.situation()); !holds) {
+        item.refusal = holds.error().what;
+    } else if (requires_force(item.verdict) && !order.force) {
+        item.lacks_force = true;
+        item.refusal = fmt::format("{} requires --force, because its verdict is {}: {}", migration.name,
+                                   to_string(item.verdict), item.detail);
+    }
+    return item;
+}
+
+Task<void> Failover::report_refusals(const FailoverOrder* order, FailoverReport* report) {
+    std::vector<std::string> refusals;
+    auto entry = failover_audit(order->reason, order->by);
+    for (const auto& item : report->items) {
+        if (item.refusal.empty()) continue;
+        // One entry covers them all, so that thousands of writes to the store do not delay the next attempt.
+        entry.migration = refusals.empty() ? item.before.name : "";
+        refusals.push_back(item.refusal);
+    }
+    if (refusals.empty()) co_return;
+    entry.forced = order->force;
+    entry.outcome = "refused";
+    entry.error = first_items(refusals, 1);
+    if (const auto moved = std::ranges::count_if(report->items, &FailoverReport::Item::is_moved); moved > 0)
+        entry.error +=
+            fmt::format(". The command has moved {}", plural(static_cast<std::uint64_t>(moved), "other migration"));
+    if (!report->error) report->error = Error(Errc::conflict, entry.error);
+    const auto stored = co_await book_.on_store(&StateStore::begin_audit, entry);
+    if (!stored) log_.error("cannot store the outcome of a command", {kv("error", stored.error())});
 }
 
 Task<Status> Failover::sample(const FailoverOrder* order) {
@@ -171,30 +241,35 @@ Task<Result<FailoverReport>> Failover::run(FailoverOrder order) {
     Scopes moving;
     std::map<ScopeId, std::uint64_t> listed_before;
     for (const auto id : chosen) {
-        report.items.push_back(assess(*book_.find(id), order.to, gained));
+        report.items.push_back(judge(*book_.find(id), order, gained));
         auto& item = report.items.back();
         if (item.can_move()) moving.push_back(id);
         // The primary's own trouble is the usual cause, so the proof stands.
-        if (item.can_move() && !sampled)
+        if (item.verdict <= FailoverVerdict::unknown && !sampled)
             item.detail += "; the sample of its rows is incomplete: " + sampled.error().what;
         listed_before[id] = health_.of(*book_.find(id)).at_risk_listed;
     }
-    if (order.dry_run || moving.empty()) co_return report;
+    if (order.dry_run) co_return report;
+    if (moving.empty()) {
+        co_await report_refusals(&order, &report);
+        co_return report;
+    }
 
-    // The operator accepts an unknown shadow, but the report must say that it was one.
-    const MayMove may_move = [this, &report, &gained, to = order.to](const Migration& migration) {
-        auto now = assess(migration, to, gained);
-        const bool can_move = now.can_move();
+    // The verdict that counts is the one at the decision, when the migration's requests are paused.
+    const MayMove may_move = [this, &report, &gained, &order](const Migration& migration) {
         // select() has sorted the items.
         const auto id_of = [](const FailoverReport::Item& item) { return item.before.id; };
-        if (now.verdict >= FailoverReport::Verdict::unknown)
-            *std::ranges::lower_bound(report.items, migration.id, {}, id_of) = std::move(now);
-        return can_move;
+        auto& known = *std::ranges::lower_bound(report.items, migration.id, {}, id_of);
+        auto now = judge(migration, order, gained);
+        if (!now.can_move() || !now.risk.empty() || !known.risk.empty()) known = std::move(now);
+        return known.can_move() ? std::optional(known.risk) : std::nullopt;
     };
-    const auto moved = co_await move(moving, order.to, failover_audit(order.reason, order.by), may_move);
+    auto audit = failover_audit(order.reason, order.by);
+    audit.forced = order.force;
+    const auto moved = co_await move(moving, order.to, audit, may_move);
     Status done = ok();
     if (moved) {
-        done = co_await confirm(moving, order.to, failover_audit(order.reason, order.by));
+        done = co_await confirm(moving, order.to, audit);
     } else {
         done = fail(moved.error());
     }
@@ -205,21 +280,28 @@ Task<Result<FailoverReport>> Failover::run(FailoverOrder order) {
     };
     if (!done && std::ranges::none_of(moving, has_moved)) co_return fail(done.error());
     if (!done) report.error = done.error();
-    ++by_operator_;
+    if (std::ranges::any_of(moving, has_moved)) ++by_operator_;
     co_await wait_until_served(moving);
     for (auto& item : report.items) {
         const auto* after = book_.find(item.before.id);
-        if (!after) continue;
+        if (!after || !item.can_move()) continue;
+        // Another command has ended its shadowing meanwhile.
+        if (!has_moved(after->id) && !routing::is_shadowed(after->phase)) item = assess(*after, order.to, gained);
         const auto health = health_.of(*after);
         item.is_moved = item.can_move() && has_moved(after->id);
         item.is_served = health.is_served;
-        if (!item.is_moved || !item.is_served) continue;
-        item.at_risk = health.at_risk_listed - std::min(health.at_risk_listed, listed_before[after->id]);
-        if (item.verdict == FailoverReport::Verdict::unknown || (item.at_risk == 0 && item.pending == 0)) continue;
-        item.verdict = item.at_risk > 0 ? FailoverReport::Verdict::at_risk : FailoverReport::Verdict::pending;
-        item.detail =
-            item.at_risk > 0 ? "some pending writes were not applied exactly" : "its pending writes were applied";
+        if (!item.is_moved) continue;
+        if (item.is_served)
+            item.at_risk = health.at_risk_listed - std::min(health.at_risk_listed, listed_before[after->id]);
+        if (!item.risk.empty()) continue;
+        if (after->unsafe_failover && after->unsafe_failover != item.before.unsafe_failover) {
+            item.verdict = item.at_risk > 0 ? FailoverVerdict::at_risk : FailoverVerdict::unknown;
+            item.risk = item.detail = after->unsafe_failover->why;
+        } else if (item.is_served && item.pending > 0) {
+            item.detail = "its pending writes were applied";
+        }
     }
+    co_await report_refusals(&order, &report);
     report.took = Shard::here().clock().now() - began;
     co_return report;
 }
@@ -229,9 +311,13 @@ Task<Status> Failover::confirm(Scopes scopes, Side primary, AuditEntry audit) {
     for (const auto id : scopes) {
         const auto* migration = book_.find(id);
         if (!migration || !migration->sync.is_unconfirmed || routing::primary_of(migration->phase) != primary) continue;
-        audit.migration = migration->name;
-        audit.from = audit.to = migration->phase;
-        AWAIT_OK(book_.on_store(&StateStore::begin_audit, audit));
+        const std::string risk = "its phase came from a backup or an empty state, so its verdict was unknown";
+        auto entry = audit;
+        entry.migration = migration->name;
+        entry.from = entry.to = migration->phase;
+        entry.reason = with_possible_loss(audit.reason, risk);
+        AWAIT_OK(book_.on_store(&StateStore::begin_audit, entry));
+        book_.note(id, event::FailoverWasUnsafe{risk});
         AWAIT_OK(book_.apply(id, confirmed));
         co_await routes_.publish();
     }
@@ -247,7 +333,7 @@ Task<void> Failover::close_unbuilt(ScopeId scope, Side to) {
 
 Task<Status> Failover::force(ScopeId scope, Side to) {
     const Scopes one{scope};
-    const MayMove always = [](const Migration& /*migration*/) { return true; };
+    const MayMove always = [this, to](const Migration& migration) { return assess(migration, to, {}).risk; };
     AWAIT_OK(move(one, to, std::nullopt, always));
     co_await wait_until_served(one);
     co_return ok();
@@ -314,7 +400,8 @@ Task<Deadline> Failover::poll() {
         auto audit = failover_audit(
             fmt::format("automatic: the {} was down for {} s", routing::to_string(lost), after / Seconds(1)), {});
         const MayMove may_move = [this, lost, to](const Migration& migration) {
-            return is_lost(lost) && restarts_.is_checked(to) && may_move_automatically(migration, to);
+            const bool is_due = is_lost(lost) && restarts_.is_checked(to) && may_move_automatically(migration, to);
+            return is_due ? std::optional(assess(migration, to, {}).risk) : std::nullopt;
         };
         const auto moved = co_await move(std::move(scopes), to, std::move(audit), may_move);
         if (!moved) {
@@ -385,8 +472,12 @@ Task<Result<bool>> Failover::decide(FailoverRecord* record, MayMove may_move) {
     // The record before this one may not be applied to its migrations yet.
     if (done) done = co_await book_.flush();
     const auto paused = record->scopes;
-    const auto must_stay = [&](ScopeId id) { return book_.find(id) == nullptr || !may_move(*book_.find(id)); };
-    const bool is_unchanged = std::erase_if(record->scopes, must_stay) == 0;
+    for (const auto id : paused) {
+        const auto risk = book_.find(id) ? may_move(*book_.find(id)) : std::nullopt;
+        if (!risk) std::erase(record->scopes, id);
+        if (risk && !risk->empty()) record->risks[id] = *risk;
+    }
+    const bool is_unchanged = record->scopes.size() == paused.size();
     if (done && is_unchanged) {
         const auto epoch = co_await book_.on_store(&StateStore::set_failover, *record);
         if (epoch) {
@@ -426,6 +517,8 @@ Failover::Scopes Failover::apply(const FailoverRecord& record) {
         event::FailedOver failover{record.to, record.epoch, is_fleet, is_fleet && with_.others->awaits_journal(id)};
         if (failover.journal_is_missing) failover.rows = awaited.of(id, migration->scope);
         book_.note(id, failover, record.at);
+        if (const auto risk = record.risks.find(id); risk != record.risks.end())
+            book_.note(id, event::FailoverWasUnsafe{risk->second}, record.at);
         changed.push_back(id);
     }
     return changed;
@@ -439,6 +532,8 @@ Task<Status> Failover::store(Scopes scopes, std::optional<AuditEntry> audit) {
         entry.migration = migration->name;
         entry.from = migration->last_switch->from;
         entry.to = migration->phase;
+        if (is_last_failover_unsafe(*migration))
+            entry.reason = with_possible_loss(entry.reason, migration->unsafe_failover->why);
     }
     auto auditing = book_.on_store([entries](StateStore& store) -> Status {
         for (const auto& entry : entries) {
@@ -469,9 +564,25 @@ Task<void> Failover::promote(ScopeId scope, Side primary) {
             "writes are at risk; `penumbra at-risk list` shows them",
             {kv("migration", migration ? migration->name : "all others"), kv("writes", promoted.value().at_risk)});
     book_.note(scope, event::PromotionEnded{promoted.value().has_gaps});
+    const auto loss = note_inexact_promotion(scope, promoted.value());
     co_await with_.data_plane.resume(scope);
-    const auto stored = co_await book_.flush();
+    auto stored = co_await book_.flush();
+    if (stored && loss) {
+        const auto audited = co_await book_.on_store(&StateStore::begin_audit, *loss);
+        if (!audited) stored = fail(audited.error());
+    }
     if (!stored) log_.error("cannot store the sync state of a migration", {kv("error", stored.error())});
+}
+
+std::optional<AuditEntry> Failover::note_inexact_promotion(ScopeId scope, const sync::Promotion& promotion) {
+    const auto* migration = book_.find(scope);
+    if (!migration || (promotion.at_risk == 0 && !promotion.has_gaps) || is_last_failover_unsafe(*migration))
+        return std::nullopt;
+    const std::string risk = "some pending writes were not applied exactly";
+    book_.note(scope, event::FailoverWasUnsafe{risk});
+    auto entry = done_entry("at-risk add", "penumbra", migration->name);
+    entry.reason = with_possible_loss({}, risk);
+    return entry;
 }
 
 void Failover::collect(metrics::MetricWriter& out) const {

@@ -4,6 +4,7 @@
 #include <memory>
 
 #include "control/failover/health_monitor.h"
+#include "control/model/expectation.h"
 #include "control/monitors/restart_watch.h"
 #include "control/roles/new_rights.h"
 #include "runtime/turnstile.h"
@@ -16,6 +17,8 @@ struct FailoverOrder {
     bool dry_run = false;
     std::string reason = {};
     std::string by = {};
+    bool force = false;  ///< see requires_force()
+    Expectation expectation = std::nullopt;
 };
 
 struct FailoverReport {
@@ -30,13 +33,19 @@ struct FailoverReport {
         bool is_served = false;
         SyncState sync = SyncState::none;
         std::vector<Obstacle> obstacles = {};
+        std::set<std::string> closed_gates = {};
+        /// Why the failover may lose writes. Empty if it cannot. It names no row, so it may be stored and logged.
+        std::string risk = {};
+        std::string refusal = {};  ///< why the command leaves a migration that could move
+        bool lacks_force = false;  ///< that is the reason for `refusal`
 
-        bool can_move() const { return verdict != Verdict::not_copied && verdict != Verdict::already; }
+        bool can_move() const { return verdict <= Verdict::unknown && refusal.empty(); }
+        Situation situation() const { return {before.phase, verdict, closed_gates}; }
     };
 
     std::vector<Item> items;
     Nanos took{0};
-    std::optional<Error> error = {};  ///< what failed after a migration had moved
+    std::optional<Error> error = {};  ///< a refusal, or what failed after a migration had moved
 };
 
 /// Changes the primary of many migrations without the current one. Lives on the control shard.
@@ -74,7 +83,7 @@ class Failover {
     Task<Status> start(routing::Phase default_phase, std::set<routing::ScopeId> arrived);
     Task<void> stop();
 
-    /// Fails only if no migration has moved.
+    /// Moves the migrations that it may, and reports why it refuses others. Fails only if no migration has moved.
     Task<Result<FailoverReport>> run(FailoverOrder order);
     /// For a forced change of the primary, which has an audit entry of its own and may go to a partial copy.
     Task<Status> force(routing::ScopeId scope, routing::Side to);
@@ -88,13 +97,18 @@ class Failover {
 
   private:
     using Scopes = std::vector<routing::ScopeId>;
-    /// Whether the reason for a migration's failover still holds.
-    using MayMove = std::function<bool(const Migration&)>;
+    /// Empty unless the reason for a migration's failover still holds. Otherwise it has FailoverReport::Item::risk.
+    using MayMove = std::function<std::optional<std::string>(const Migration&)>;
 
     Result<Scopes> select(const std::vector<std::string>& names) const;
     /// `gained` are the new rights that the survivor gives at present.
     FailoverReport::Item assess(const Migration& migration, routing::Side to,
                                 const std::vector<NewRight>& gained) const;
+    /// The same, with the refusal of a verdict that `order` does not cover.
+    FailoverReport::Item judge(const Migration& migration, const FailoverOrder& order,
+                               const std::vector<NewRight>& gained) const;
+    /// Gives the report its error, and audits that, if a migration was refused.
+    Task<void> report_refusals(const FailoverOrder* order, FailoverReport* report);
     /// Looks for lost rows on the survivor, if the primary answers. An error means that the sample is incomplete.
     Task<Status> sample(const FailoverOrder* order);
     bool is_lost(routing::Side side) const;
@@ -112,6 +126,9 @@ class Failover {
     Scopes apply(const FailoverRecord& record);
     Task<Status> store(Scopes scopes, std::optional<AuditEntry> audit);
     Task<void> promote(routing::ScopeId scope, routing::Side primary);
+    /// Marks a failover whose pending writes were not all applied exactly, unless its verdict has done so. Returns the
+    /// entry for the audit log then.
+    std::optional<AuditEntry> note_inexact_promotion(routing::ScopeId scope, const sync::Promotion& promotion);
     Task<void> wait_until_served(Scopes scopes);
 
     Book& book_;

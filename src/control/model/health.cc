@@ -245,7 +245,7 @@ bool Assessment::report_outage() {
         if (state_of(shadow_) == ClusterState::replaced) {
             health_.next_action = "adopt";
             health_.next_command = fmt::format("penumbra cluster adopt {}", routing::to_string(shadow_));
-        } else if (facts_.at_risk_listed > 0) {
+        } else if (facts_.at_risk_listed > 0 || migration_.unsafe_failover) {
             advise("at_risk", "at-risk list");
         }
     } else {
@@ -266,6 +266,9 @@ void Assessment::choose_next_step() {
     if (facts_.job)
         return facts_.job->is_paused ? advise("job_resume", "job resume") : advise("job_watch", "job watch");
     if (facts_.at_risk_listed > 0) return advise("at_risk", "at-risk list");
+    // The steps that make the clusters equal come first, because they may save what the failover has lost.
+    if (migration_.unsafe_failover && (health_.next_job == NextJob::none || state_of(shadow_) != ClusterState::up))
+        return advise("at_risk", "at-risk list");
     if (!next || state_of(shadow_) == ClusterState::retired) return;
     if (rejected() > 0) return advise("rejected", "rejected list");
     if (health_.divergence.total() > 0 || health_.has_newer_values || has_loss_after_repair()) return advise_choice();
@@ -306,6 +309,7 @@ void Assessment::report_state() {
     if (health_.has_newer_values && !facts_.job)
         return say(Severity::trouble,
                    fmt::format("values are newer on the {}: find their writer first", routing::to_string(shadow_)));
+    if (migration_.unsafe_failover) return say(Severity::trouble, "a failover may have lost writes");
     if (health_.sync == SyncState::unknown && !awaits_first_verify())
         return say(Severity::trouble, health_.unknown_reason);
     if (!facts_.overdue_expiry.empty()) return say(Severity::trouble, facts_.overdue_expiry);
@@ -363,6 +367,10 @@ std::string describe(const sync::Divergence& divergence, routing::Side primary) 
         routing::to_string(primary), routing::to_string(routing::other(primary)), divergence.only_on_shadow,
         divergence.only_on_shadow == 1 ? "row or value" : "rows or values", divergence.only_on_primary,
         divergence.changed);
+}
+
+std::string describe(const UnsafeFailover& failover) {
+    return fmt::format("the failover at {} may have lost writes: {}", to_iso(failover.at), failover.why);
 }
 
 std::optional<DoubtReport> report_doubts(const Migration& migration, const Health& health) {

@@ -103,6 +103,9 @@ Health health_of(const Migration& migration, const HealthFacts& facts);
 /// "the source lacks writes that the target has: 1 row or value only on the target, 3 only on the source, 0 changed".
 std::string describe(const sync::Divergence& divergence, routing::Side primary);
 
+/// "the failover at 2026-11-22T17:00:00Z may have lost writes: ..."
+std::string describe(const UnsafeFailover& failover);
+
 /// What is in doubt, why, and for how long. It walks every range in doubt, so it is not part of Health.
 struct DoubtReport {
     std::string why;

@@ -152,6 +152,15 @@ struct FailoverRecord {
     std::vector<routing::ScopeId> scopes = {};
     WallMicros at = 0;
     routing::Epoch epoch{0};
+    /// Why the failover of these scopes may lose writes. Only the scopes are stored, because there may be thousands.
+    std::map<routing::ScopeId, std::string> risks = {};
+};
+
+/// A failover that may have lost writes. No verify ends it, because a repair also makes the clusters equal.
+struct UnsafeFailover {
+    WallMicros at = 0;
+    std::string why;
+    bool operator==(const UnsafeFailover&) const = default;
 };
 
 /// One migration: what is stored of it, and all that a restart needs.
@@ -171,6 +180,7 @@ struct Migration {
     Purpose purpose = Purpose::move;
     /// Of a migration of whole tables: the migrations of named tenants that were complete when it got its scope.
     std::set<routing::ScopeId> follows = {};
+    std::optional<UnsafeFailover> unsafe_failover = std::nullopt;  ///< the last one, until `penumbra at-risk drop`
 };
 
 /// Whether it is a standby whose primary is the source. It requires no way back after a failover.

@@ -82,6 +82,10 @@ class Transition {
 
     void operator()(const event::FailedOver& failover) {
         if (!is_shadowed() || migration_.epoch >= failover.epoch) return;
+        // The proof can also end while the decision is being stored.
+        if (!sync_.proven_at)
+            migration_.unsafe_failover = {now_,
+                                          fmt::format("the {} was not verified", routing::to_string(failover.to))};
         enter(phase_after_failover(failover.to));
         migration_.epoch = failover.epoch;
         sync_.failed_over_at = now_;
@@ -92,6 +96,10 @@ class Transition {
             doubt(Cause::in_flight, "the primary changed while the journal of a former leader was missing",
                   failover.rows);
     }
+
+    void operator()(const event::FailoverWasUnsafe& risk) { migration_.unsafe_failover = {now_, risk.why}; }
+
+    void operator()(const event::LossAccepted& /*acceptance*/) { migration_.unsafe_failover.reset(); }
 
     void operator()(const event::PromotionEnded& promotion) {
         sync_.is_promoting = false;
@@ -244,8 +252,10 @@ class Transition {
         const auto precedes_switch = [&last = migration_.last_switch](const Doubt& one) {
             return last && last->at >= one.since && routing::primary_of(last->from) != routing::primary_of(last->to);
         };
-        if (sync_.is_promoting || std::ranges::any_of(sync_.doubts, precedes_switch))
+        if (sync_.is_promoting || std::ranges::any_of(sync_.doubts, precedes_switch)) {
+            if (sync_.was_failover && !loss.rows.empty()) migration_.unsafe_failover = {now_, kWhy};
             return doubt_both(kWhy, loss.rows);
+        }
         doubt(Cause::shadow_lost, kWhy, loss.rows);
     }
 

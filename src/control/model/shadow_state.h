@@ -41,6 +41,14 @@ struct FailedOver {
     sync::Extent rows = sync::Extent::all();  ///< that it may have
 };
 
+/// The last failover may have lost writes.
+struct FailoverWasUnsafe {
+    std::string why;
+};
+
+/// An operator has dealt with what an unsafe failover may have lost.
+struct LossAccepted {};
+
 /// The new primary has the pending writes of a failover.
 struct PromotionEnded {
     bool has_gaps = false;
@@ -183,7 +191,8 @@ using Event = std::variant<event::PhaseChanged, event::HoldMeasured, event::Fail
                            event::DifferencesSeen, event::ReplicasLackRows, event::ReplicasLost, event::ClientsSeen,
                            event::ClientsListed, event::ShadowRingChanged, event::TableChanged, event::WriterDied,
                            event::JournalLost, event::WritesLost, event::ClusterRestarted, event::ClusterRebuilt,
-                           event::StateRestored, event::PhaseConfirmed, event::PurposeChanged, event::FailoverEnded>;
+                           event::StateRestored, event::PhaseConfirmed, event::PurposeChanged, event::FailoverEnded,
+                           event::FailoverWasUnsafe, event::LossAccepted>;
 
 /// The only function that changes a migration's phase, its records of jobs, or its SyncRecord.
 void apply(Migration& migration, const Event& event, WallMicros now);

@@ -53,6 +53,10 @@ ENUM_NAMES(FailoverVerdict, safe, pending, at_risk, unknown, not_copied, already
 std::string_view to_string(FailoverVerdict verdict) {
     return enum_name(verdict);
 }
+Result<FailoverVerdict> parse_failover_verdict(std::string_view text) {
+    if (const auto verdict = parse_enum<FailoverVerdict>(text)) return *verdict;
+    return fail(Errc::invalid_argument, fmt::format("'{}' is not a verdict", text));
+}
 
 FailoverOutlook failover_outlook(const Health& health, const Takeover& takeover, routing::Side to) {
     using enum FailoverVerdict;

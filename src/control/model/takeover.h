@@ -47,6 +47,10 @@ bool is_outdated(const TakeoverPtr& last, const Migration& migration);
 /// The best first.
 enum class FailoverVerdict : std::uint8_t { safe, pending, at_risk, unknown, not_copied, already };
 std::string_view to_string(FailoverVerdict verdict);
+Result<FailoverVerdict> parse_failover_verdict(std::string_view text);
+constexpr bool requires_force(FailoverVerdict verdict) {
+    return verdict == FailoverVerdict::at_risk || verdict == FailoverVerdict::unknown;
+}
 
 /// What a failover would do now.
 struct FailoverOutlook {

@@ -205,6 +205,8 @@ Task<std::optional<JobKind>> WaveMover::advance(WaveMember* member) {
 
         const auto next = *routing::next(phase);
         auto order = order_for(*member, next);
+        // After an operator's switch, the same step could lead backwards.
+        order.expectation = Situations{{member->name, {phase}}};
         order.dry_run = true;
         const auto looked = co_await coordinator_.change(order);
         const auto* gate = closed_gate(looked);
@@ -286,6 +288,7 @@ Task<void> WaveMover::go_back(WaveMember* member) {
         }
         auto order = order_for(*member, routing::kPhases[static_cast<std::size_t>(found.value().phase) - 1]);
         order.reason += ": " + cause;
+        order.expectation = Situations{{member->name, {found.value().phase}}};
         if (member->back_to == routing::Phase::source_only) {
             order.command = Command::cancel;
             order.to.reset();

@@ -55,8 +55,11 @@ Result<ClusterRecords> decode_clusters(std::string_view text) {
 std::string encode_failover(const FailoverRecord& record) {
     json::array scopes;
     for (const auto scope : record.scopes) scopes.push_back(scope.value());
+    json::array unsafe;
+    for (const auto& [scope, why] : record.risks) unsafe.push_back(scope.value());
     return json::serialize(json::object{{"to_target", record.to == routing::Side::target},
                                         {"scopes", std::move(scopes)},
+                                        {"unsafe", std::move(unsafe)},
                                         {"at", record.at},
                                         {"epoch", record.epoch.value()}});
 }
@@ -66,6 +69,9 @@ Result<FailoverRecord> decode_failover(std::string_view text) {
         record.to = in.at("to_target").as_bool() ? routing::Side::target : routing::Side::source;
         for (const auto& scope : in.at("scopes").as_array())
             record.scopes.emplace_back(scope.to_number<std::uint32_t>());
+        std::vector<std::uint32_t> unsafe;
+        if (in.as_object().contains("unsafe")) read_member(in, "unsafe", unsafe);
+        for (const auto scope : unsafe) record.risks[routing::ScopeId(scope)] = "its verdict was at risk or unknown";
         record.at = in.at("at").as_int64();
         record.epoch = routing::Epoch(in.at("epoch").to_number<std::uint64_t>());
     });

@@ -116,6 +116,8 @@ json::object encode_record(const Migration& migration) {
     }
     if (const auto& found = record.divergence; found.total() > 0)
         note["divergence"] = json::array{found.only_on_shadow, found.only_on_primary, found.changed};
+    if (const auto& unsafe = migration.unsafe_failover)
+        note["unsafe_failover"] = json::object{{"at", unsafe->at}, {"why", unsafe->why}};
     if (const auto& verify = record.full_verify) {
         json::array tables;
         for (const auto& [name, rows] : verify->largest_tables)
@@ -173,17 +175,22 @@ void decode_record(const json::value& in, SyncRecord& record) {
 }  // namespace
 
 std::string encode_sync(const Migration& migration) {
-    return migration.sync == SyncRecord() ? std::string() : json::serialize(encode_record(migration));
+    const bool is_blank = migration.sync == SyncRecord() && !migration.unsafe_failover;
+    return is_blank ? std::string() : json::serialize(encode_record(migration));
 }
 
 Status decode_sync(std::string_view text, Migration& migration) {
     migration.sync = {};
+    migration.unsafe_failover.reset();
     if (text.empty()) {
         if (routing::is_shadowed(migration.phase)) migration.sync.doubts.add({.why = "the state has no proof"});
         return ok();
     }
     try {
-        decode_record(json::parse({text.data(), text.size()}), migration.sync);
+        const auto note = json::parse({text.data(), text.size()});
+        decode_record(note, migration.sync);
+        if (const auto* unsafe = note.as_object().if_contains("unsafe_failover"))
+            migration.unsafe_failover = {unsafe->at("at").as_int64(), etcd::text(*unsafe, "why")};
     } catch (const std::exception& error) {
         return fail(Errc::corrupt,
                     fmt::format("state store: the note '{}' is damaged: {}", text.substr(0, 80), error.what()));

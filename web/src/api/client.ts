@@ -4,7 +4,7 @@ import createClient from "openapi-fetch";
 
 import type { paths } from "./schema.js";
 import type {
-  ChangeOptions, FailoverRequest, OverviewQuery, Pace, Phase, Problem, RolloutRequest, ScopeRequest, VerifyOptions,
+  ChangeOptions, Expectation, FailoverRequest, OverviewQuery, Pace, Phase, Problem, RolloutRequest, ScopeRequest, VerifyOptions,
 } from "./types.js";
 
 /** A follower waits up to 8 s for a leader before it refuses a request. */
@@ -73,10 +73,10 @@ export const api = {
   rejected: (name: string) => bodyOf(GET("/v1/migrations/{migration}/set-aside", firstOf(name))),
   resendRejected: (name: string, verb: "retry" | "resync") =>
     bodyOf(POST(`/v1/migrations/{migration}/set-aside/${verb}`, { ...named(name), body: {} })),
-  dropRejected: (name: string) =>
-    bodyOf(POST("/v1/migrations/{migration}/set-aside/drop", { ...named(name), body: { all: true, confirm: name } })),
+  dropRejected: (name: string, expect: Expectation) =>
+    bodyOf(POST("/v1/migrations/{migration}/set-aside/drop", { ...named(name), body: { all: true, confirm: name, expect } })),
   atRisk: (migration: string) => bodyOf(GET("/v1/at-risk", { params: { query: { migration } } })),
-  dropAtRisk: (migration: string) => bodyOf(POST("/v1/at-risk/drop", { body: { migration } })),
+  dropAtRisk: (migration: string, expect: Expectation) => bodyOf(POST("/v1/at-risk/drop", { body: { migration, expect } })),
 
   rollouts: () => bodyOf(GET("/v1/rollouts")),
   startRollout: (body: RolloutRequest) => bodyOf(POST("/v1/rollouts", { body })),

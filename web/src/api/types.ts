@@ -9,6 +9,7 @@ export type AtRisk = Schemas["AtRisk"];
 export type AuditEntry = Schemas["Audit"];
 export type Change = Schemas["Change"];
 export type Cluster = Schemas["Cluster"];
+export type Expectation = Schemas["Expectation"];
 export type Failover = Schemas["Failover"];
 export type Fleet = Schemas["Fleet"];
 export type Gate = Schemas["Gate"];

@@ -4,6 +4,7 @@ import { api } from "../api/client.js";
 import type { AtRisk, Migration } from "../api/types.js";
 import { ConfirmDialog } from "../dialogs/dialog.js";
 import { ago, count, duration, plural } from "../lib/text.js";
+import type { Verdict } from "../lib/verdicts.js";
 import { rpoOf, syncOf } from "../lib/wording.js";
 import { DialogButton, Section, ServerText, Table } from "./basics.js";
 import { Decision } from "./decision.js";
@@ -55,27 +56,35 @@ export function HealthCard({ migration }: { migration: Migration }) {
 }
 
 export function AtRiskSection({ migration, entries }: { migration: Migration; entries: AtRisk[] }) {
-  const { name, health } = migration;
-  if (entries.length === 0) return null;
-  const clear = async (): Promise<string> => `Dropped ${plural((await api.dropAtRisk(name)).done, "write")} from the at-risk list.`;
+  const { name, phase, health, health: { unsafe_failover: unsafe } } = migration;
+  if (entries.length === 0 && !unsafe) return null;
+  const clear = async (): Promise<string> => {
+    const { done } = await api.dropAtRisk(name, { [name]: { phase, writes: health.at_risk_listed } });
+    return done > 0 ? `Dropped ${plural(done, "write")} from the at-risk list.` : "Dropped the warning.";
+  };
+  const verdict: Verdict = unsafe
+    ? { severity: "trouble", word: "check what the applications lack", text: `The failover at ${unsafe.at} may have lost writes: ${unsafe.why}.` }
+    : { severity: "trouble", word: "check these rows first", text: "A failover could not apply these writes exactly." };
   return (
-    <Section title="Writes at risk" note={count(health.at_risk_listed)}>
-      <Decision title="Next step" verdict={{ severity: "trouble", word: "check these rows first", text: "A failover could not apply these writes exactly." }}>
+    <Section title="Writes at risk" note={entries.length > 0 ? count(health.at_risk_listed) : "not known by key"}>
+      <Decision title="Next step" verdict={verdict}>
         <DialogButton isMain={isMainSection(migration, "at_risk")} dialog={
           <ConfirmDialog title="Clear the at-risk list" name={name} command={clear}>
-            Penumbra deletes these entries permanently. The clusters do not change.
+            Penumbra deletes these entries permanently, and ends its warning. The clusters do not change.
           </ConfirmDialog>
         }>Clear the list</DialogButton>
       </Decision>
-      <Table label="Writes at risk" columns={["Entry", "Cluster", "When", "Table", "Key", "Reason"]}>
-        {entries.slice(0, AT_RISK_SHOWN).map((one) => (
-          <tr key={one.entry}>
-            <th scope="row">{one.entry}</th><td>{one.cluster}</td><td>{ago(one.at)}</td>
-            <td class="text">{one.table}</td><td class="text">{one.key || "all rows"}</td><td class="text">{one.reason}</td>
-          </tr>
-        ))}
-      </Table>
-      <p class="quiet">The table has at most {AT_RISK_SHOWN} entries. For all, with their CQL: <code>penumbra at-risk list {name}</code></p>
+      {entries.length > 0 && <>
+        <Table label="Writes at risk" columns={["Entry", "Cluster", "When", "Table", "Key", "Reason"]}>
+          {entries.slice(0, AT_RISK_SHOWN).map((one) => (
+            <tr key={one.entry}>
+              <th scope="row">{one.entry}</th><td>{one.cluster}</td><td>{ago(one.at)}</td>
+              <td class="text">{one.table}</td><td class="text">{one.key || "all rows"}</td><td class="text">{one.reason}</td>
+            </tr>
+          ))}
+        </Table>
+        <p class="quiet">The table has at most {AT_RISK_SHOWN} entries. For all, with their CQL: <code>penumbra at-risk list {name}</code></p>
+      </>}
     </Section>
   );
 }

@@ -66,7 +66,8 @@ function commandsOf(migration: Migration, main: MainStep | null, isShadowUp: boo
       dialog={<ChangeDialog name={name} command={command} />}>{text}</DialogButton>;
   const start = (text: string, step: MainStep, request: () => Promise<unknown>) =>
     <CommandButton isMain={main === step} command={() => request().then(() => `Started a ${step} of ${name}.`)}>{text}</CommandButton>;
-  const discard = () => api.verify(name, { repair: true, discard_newer: true }).then(() => `Started a repair of ${name}.`);
+  const discard = () => api.verify(name, { repair: true, discard_newer: true, expect: { [name]: { phase } } })
+    .then(() => `Started a repair of ${name}.`);
   const remove = async (): Promise<string> => {
     await api.remove(name);
     location.hash = links.overview();

@@ -19,7 +19,7 @@ export function RejectedSection({ name, total, entries, isMain }: { name: string
         <CommandButton isMain={isMain} command={() => api.resendRejected(name, "retry").then(reported("Retried"))}>Retry all</CommandButton>
         <CommandButton command={() => api.resendRejected(name, "resync").then(reported("Resynced"))}>Resync all</CommandButton>
         <DialogButton dialog={
-          <ConfirmDialog title="Drop all rejected writes" name={name} command={() => api.dropRejected(name).then(reported("Dropped"))}>
+          <ConfirmDialog title="Drop all rejected writes" name={name} command={() => api.dropRejected(name, { [name]: { writes: total } }).then(reported("Dropped"))}>
             The cluster never gets these writes. Run a verify with repair afterwards.
           </ConfirmDialog>
         }>Drop all</DialogButton>

@@ -3,7 +3,7 @@
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 
 import { api, ApiError } from "../api/client.js";
-import type { Severity } from "../api/types.js";
+import type { Expectation, Severity } from "../api/types.js";
 import { Dot, ServerText, Table } from "../components/basics.js";
 import { asError } from "../lib/hooks.js";
 import { capitalised, count, listed, plural, shorten } from "../lib/text.js";
@@ -72,8 +72,10 @@ function useExecution(verb: string, names: string[], step: Step) {
 
 export function BulkChangeDialog({ names, verb }: { names: string[]; verb: "reverse" | "complete" | "cancel" }) {
   const [checked, check] = useSeries();
+  const shown = useRef(new Map<string, Expectation>());
   useEffect(() => void check(names, async (name) => {
-    const { from, to, gates } = await api.change(name, { verb }, { dry_run: true });
+    const { from, to, gates, expect = null } = await api.change(name, { verb }, { dry_run: true });
+    shown.current.set(name, expect);
     const closed = gates.find(({ passed }) => !passed);
     if (closed) throw new ApiError(409, { error: { code: "conflict", message: `the gate “${closed.gate}” is closed: ${closed.detail}` } });
     return `${from} → ${to}`;
@@ -81,7 +83,8 @@ export function BulkChangeDialog({ names, verb }: { names: string[]; verb: "reve
   const isChecked = checked?.length === names.length;
   const ready = (checked ?? []).filter(({ isOk }) => isOk).map(({ name }) => name);
   const [confirmation, isConfirmed] = useConfirmation(ready);
-  const { command, view } = useExecution(verb, ready, async (name) => `now in ${(await api.change(name, { verb }, {})).to}`);
+  const { command, view } = useExecution(verb, ready, async (name) =>
+    `now in ${(await api.change(name, { verb }, { expect: shown.current.get(name) ?? null })).to}`);
   const submit = isChecked && ready.length > 0 && !view
     ? { label: `${capitalised(verb)} ${plural(ready.length, "migration")}`, isEnabled: isConfirmed, command } : null;
   return (

@@ -31,7 +31,7 @@ export function ChangeDialog({ name, command }: { name: string; command: ChangeC
   const submit = plan && {
     label: needsForce ? `${title} by force` : title,
     isEnabled: isConfirmed && (!needsForce || reason.trim() !== ""),
-    command: () => api.change(name, command, needsForce ? { force: true, reason: reason.trim() } : {}).then(changed),
+    command: () => api.change(name, command, { expect: plan.expect ?? null, ...(needsForce && { force: true, reason: reason.trim() }) }).then(changed),
   };
   return (
     <Dialog title={title} submit={submit ?? null}>

@@ -60,7 +60,9 @@ export function RolloutDialog({ names, phase, onStarted }: { names: string[]; ph
     ({ value: options[name], onValue: (value: Options[Name]) => setOptions((before) => ({ ...before, [name]: value })) });
 
   const command = async (): Promise<string> => {
-    const { id } = await api.startRollout(request);
+    // A change of an option renews the plan, but not the gates of `phase` that are shown.
+    const expect = phase ? Object.fromEntries(names.map((name) => [name, { phase }])) : plan?.expect ?? null;
+    const { id } = await api.startRollout({ ...request, expect });
     onStarted?.();
     return id === 0 ? "The migrations are already in that phase." : `Rollout ${id} has started. It continues if you close this page.`;
   };

@@ -114,6 +114,8 @@ std::vector<Letter> alphabet(WallMicros now) {
         {"async_after_timeout", event::PhaseChanged{Phase::shadow_async, true, 0, true}},
         {"hold", event::HoldMeasured{}},
         {"failover", event::FailedOver{Side::target, epoch}},
+        {"unsafe_failover", event::FailoverWasUnsafe{"its verdict was unknown"}},
+        {"loss_accepted", event::LossAccepted{}},
         {"failback_in_fleet", event::FailedOver{Side::source, epoch, true, true}},
         {"promoted", event::PromotionEnded{}},
         {"failover_ended", event::FailoverEnded{}},
