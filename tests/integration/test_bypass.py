@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import pytest
+from support import eventually
 from tenants import FLAGS, closed_gates, create_tables, failure, move, restart_with, rows
 
 
@@ -20,6 +21,33 @@ def test_status_lists_other_clients(penumbra) -> None:
     assert drivers() == {(True, False)}
     restart_with(process, "--expected-clients", "*Python*")
     assert drivers() == {(True, True)}
+
+
+@pytest.mark.slow
+@pytest.mark.cassandra_only("the shim has no system.clients")
+def test_a_direct_client_stops_the_switch_until_its_write_is_on_the_target(penumbra, connect, source, both, keyspace) -> None:
+    create_tables(both, "CREATE TABLE items (tenant text PRIMARY KEY, v text)")
+    both[0].execute("INSERT INTO items (tenant, v) VALUES ('acme', 'first')")
+    for session in both:
+        session.cluster.shutdown()
+    process = penumbra(*FLAGS, start=False)
+    process.expects_everyone = False
+    process.start()
+    move(process, keyspace, "acme", "shadow_sync")
+    process.restart()
+
+    def verdict() -> str:
+        return str(process.cli("migration", "show", "acme", "-o", "json")["health"]["failover"]["verdict"])
+
+    eventually(lambda: verdict() == "safe", "Penumbra's own connections do not count")
+    job = connect(source)
+    job.execute(f"UPDATE {keyspace}.items SET v = 'second' WHERE tenant = 'acme'")
+    assert "Python" in closed_gates(process, "switch", "acme", "--to", "target_primary")["other_clients"]
+    assert verdict() == "unknown"
+    job.cluster.shutdown()
+    eventually(lambda: verdict() == "safe", "a verify has followed the client")
+    process.cli("switch", "acme", "--to", "target_primary")
+    assert rows(connect(process), f"SELECT v FROM {keyspace}.items") == [("second",)]
 
 
 @pytest.mark.slow

@@ -39,7 +39,7 @@ std::string command_for_outage(const std::vector<const json::value*>& down) {
 std::string readiness_line(const json::value& status, const json::value& shadow) {
     const auto to = text(shadow, "failover/to");
     const bool is_ready = truth(shadow, "failover/ready");
-    auto why = "; " + (is_ready ? "no acknowledged write is lost" : text(shadow, "failover/detail"));
+    auto why = "; " + (is_ready ? "no write that Penumbra acknowledged is lost" : text(shadow, "failover/detail"));
     if (!is_ready && count(shadow, "migrations") > 1)
         why = fmt::format(" for {} of {}; {}: {}", grouped(count(shadow, "not_ready")),
                           grouped(count(shadow, "migrations")), text(shadow, "migration"), why.substr(2));

@@ -37,11 +37,13 @@ sync::Treatment treatment_of_shadow(const Doubts& doubts, RepairMandate mandate,
     };
     // A repair would hide that the sample differs.
     if (has([](const Doubt& one) { return one.is_sample; })) return report;
-    if (has_cause(Cause::unknown)) return repair;
+    if (has([](const Doubt& one) { return one.cause == Cause::unknown && !one.is_of_clients; })) return repair;
     // Differences that were known before have another origin, so their newer values stay the operator's decision.
     if (has_cause(Cause::shadow_lost) || has_cause(Cause::in_flight))
         return has_cause(Cause::differs) ? repair : overwrite;
-    return mandate == RepairMandate::automatic ? report : repair;
+    if (mandate != RepairMandate::automatic) return repair;
+    // A client of the primary explains further values there. Rows that the primary lacks may be a mishap or a loss.
+    return has_cause(Cause::unknown) ? add : report;
 }
 
 }  // namespace

@@ -105,12 +105,12 @@ TEST(Gates, OfEveryMove) {
     EXPECT_THAT(gates_of({tp, tn}),
                 ElementsAre(target_reachable, verified, no_job_running, nothing_set_aside, journal_drained,
                             lifetimes_over, ttls_known, reads_mergeable, other_clients, source_compared));
-    EXPECT_THAT(gates_of({tp, ss}),
-                ElementsAre(clusters_reachable, schemas_agree, clocks_agree, no_job_running, nothing_set_aside,
-                            journal_drained, ttls_known, in_step, users_ready, statements_ready, indexes_built));
+    EXPECT_THAT(gates_of({tp, ss}), ElementsAre(clusters_reachable, schemas_agree, clocks_agree, no_job_running,
+                                                nothing_set_aside, journal_drained, ttls_known, other_clients, in_step,
+                                                users_ready, statements_ready, indexes_built));
     EXPECT_THAT(gates_of({tp, so}), ElementsAre(clusters_reachable, schemas_agree, clocks_agree, no_job_running,
-                                                nothing_set_aside, journal_drained, ttls_known, in_step, users_ready,
-                                                statements_ready, indexes_built, lifetimes_over));
+                                                nothing_set_aside, journal_drained, ttls_known, other_clients, in_step,
+                                                users_ready, statements_ready, indexes_built, lifetimes_over));
     for (const auto& move : {Move{sa, so}, Move{ss, so}})
         EXPECT_THAT(gates_of(move), ElementsAre(nothing_set_aside, journal_drained, lifetimes_over));
     EXPECT_THAT(gates_of({ss, sa}), IsEmpty());

@@ -35,6 +35,15 @@ TEST(SyncNote, KeepsTheExtentOfEachDoubt) {
     EXPECT_EQ(reopened(migration, encode_sync(migration)).sync, migration.sync);
 }
 
+TEST(SyncNote, KeepsTheClientsThatBypassPenumbra) {
+    auto migration = verified_standby();
+    apply(migration, event::ClientsSeen{routing::Side::source, {{"job", "10.0.0.7", "gocql"}}}, 6);
+    apply(migration, event::ClientsSeen{routing::Side::target, {hidden_clients_of(routing::Side::target)}}, 6);
+    apply(migration, event::ClientsSeen{routing::Side::source}, 7);
+    ASSERT_TRUE(migration.sync.is_in_doubt());
+    EXPECT_EQ(reopened(migration, encode_sync(migration)).sync, migration.sync);
+}
+
 TEST(SyncNote, KeepsTheUnevenReplicasOfACancelledMigration) {
     auto migration = verified_standby();
     apply(migration, event::PhaseChanged{routing::Phase::source_only}, 6);
