@@ -153,10 +153,24 @@ TEST_F(BacklogTest, EachReceiverLearnsOnceWhenATableWasEmptied) {
     EXPECT_EQ(held().size(), 1U);
 }
 
-TEST_F(BacklogTest, AFollowUpKeepsItsTerms) {
+TEST_F(BacklogTest, TheResyncOfALateEntryKeepsItsFootprint) {
+    const sync::Footprint footprint{sync::column_bit("events"), 0, false};
+    auto item = resync_at(100);
+    Bytes head;
+    footprint.append_to(head);
+    item.payload.insert(item.payload.begin(), head.begin(), head.end());
+    receive({item}, false);
+    const auto items = held();
+    ASSERT_EQ(items.size(), 1U);
+    EXPECT_NE(items[0].entry.tags & sync::tag::kReversed, 0);
+    EXPECT_EQ(sync::Footprint::decode(items[0].payload).value(), footprint);
+}
+
+TEST_F(BacklogTest, AFollowUpKeepsItsBytesAndItsTime) {
     const sync::FollowUpTerms terms{.not_before = 100, .give_up_at = 200, .list_timestamp = 50};
     const sync::Rows row{"app", "rows", Bytes(4, 7)};
-    loop_.run_void([&] { return follow_ups_.add(routing::Side::target, kScope, terms, row); });
+    const sync::Footprint footprint{sync::column_bit("events"), 0, false};
+    loop_.run_void([&] { return follow_ups_.add(routing::Side::target, kScope, terms, row, footprint); });
     EXPECT_EQ(backlog_.scopes({kScope}), fleet::Scopes{kScope});
     const auto sent = held();
     loop_.run_void([&] { return backlog_.remove(&sent); });
@@ -166,6 +180,8 @@ TEST_F(BacklogTest, AFollowUpKeepsItsTerms) {
     ASSERT_EQ(received.size(), 1U);
     EXPECT_EQ(received[0].entry.stream, sync::follow_up_stream(routing::Side::target));
     EXPECT_EQ(received[0].payload, sent.at(0).payload);
+    EXPECT_EQ(sync::Footprint::decode(received[0].payload).value(), footprint);
+    EXPECT_EQ(received[0].entry.appended_at, sent.at(0).entry.appended_at);
 }
 
 TEST_F(BacklogTest, AWriteFromBeforeATruncateDoesNotReachTheNewPrimary) {

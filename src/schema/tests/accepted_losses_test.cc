@@ -62,5 +62,30 @@ TEST(IndexLosses, ASuspendedIndexIsNotCompared) {
     EXPECT_THAT(problems(index_using("sai"), {"by_email", "email", {}, {}}), IsEmpty());
 }
 
+TEST(SideEffects, ALogOfScyllaDbRequiresOneOnTheOtherCluster) {
+    cql::Table table{"shop", "users"};
+    cql::Schema without_log;
+    without_log.add_table(table);
+    table.has_cdc_log = true;
+    cql::Schema with_log;
+    with_log.add_table(table);
+    EXPECT_THAT(AcceptedLosses().side_effects({&table}, without_log), ElementsAre(HasSubstr("add shop.users=cdc")));
+    EXPECT_THAT(AcceptedLosses().side_effects({&table}, with_log), IsEmpty());
+}
+
+TEST(SideEffects, EachKindIsAcceptedByItself) {
+    cql::Table table{"shop", "users"};
+    cql::Schema to;
+    to.add_table(table);
+    table.triggers = {"audit"};
+    table.options["cdc"] = "true";
+    const auto left_after = [&](const std::vector<std::string>& accepted) {
+        return AcceptedLosses::parse(accepted).value().side_effects({&table}, to);
+    };
+    EXPECT_THAT(left_after({"shop.*=cdc"}), ElementsAre(HasSubstr("the trigger audit")));
+    EXPECT_THAT(left_after({"shop.*=trigger"}), ElementsAre(HasSubstr("commit logs")));
+    EXPECT_THAT(left_after({"shop.*=cdc", "shop.users=trigger"}), IsEmpty());
+}
+
 }  // namespace
 }  // namespace penumbra::schema

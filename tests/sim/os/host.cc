@@ -26,6 +26,10 @@ void Host::set_clock_offset(Nanos offset) const {
     machine_->clock_offset = offset;
 }
 
+void Host::lose_boot_time(Nanos time) const {
+    machine_->boot_clock_lag += time;
+}
+
 Nanos Host::clock_offset() const {
     return machine_->clock_offset;
 }

@@ -29,6 +29,9 @@ class Host {
     /// How far the wall clock is ahead of true time. The steady clock does not change.
     void set_clock_offset(Nanos offset) const;
     Nanos clock_offset() const;
+    /// CLOCK_BOOTTIME misses this time, as if a hypervisor had paused the host. Call it while the host's processes are
+    /// frozen, and for no more time than they have been.
+    void lose_boot_time(Nanos time) const;
 
     /// "/sim/NAME", the root of the host's disk. The files are in memory. Every process can use them with ordinary
     /// calls.

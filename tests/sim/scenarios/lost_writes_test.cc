@@ -235,9 +235,9 @@ Standby standby_with(const Capacities& capacities, Scenario& scenario) {
 }
 
 /// The source loses a write while more are pending than `capacities` allow. The verify then does not know their rows,
-/// so it takes every difference for theirs.
+/// so it takes every difference for theirs, except a later value on the shadow.
 void lose_write_behind_backlog(const Capacities& capacities, const std::function<void(Scenario&, Standby&)>& check,
-                               const std::string& lost = update("feeds", "n = 4242", 1)) {
+                               const std::string& lost = update("feeds", "tags = tags + {4242}", 1)) {
     Scenario::play({}, [&](Scenario& scenario) {
         auto& world = scenario.world();
         Standby standby = standby_with(capacities, scenario);
@@ -269,6 +269,15 @@ TEST(LostWrites, TheResyncOfASpilledEntrySavesThem) {
     lose_write_behind_backlog({.pending_window = 2}, expect_in_undo_log);
 }
 
+TEST(LostWrites, SpilledWritesDoNotExplainALostOverwrite) {
+    const auto check = [](Scenario& /*scenario*/, Standby& standby) {
+        standby.await("divergence/lost_on", "source");
+        std::this_thread::sleep_for(Seconds(30));
+        EXPECT_THAT(standby.rows_on(Side::target), HasSubstr("4242"));
+    };
+    lose_write_behind_backlog({.pending_window = 2}, check, update("feeds", "n = 4242", 1));
+}
+
 TEST(LostWrites, ABacklogOfOtherRowsDoesNotHideThem) {
     const auto check = [](Scenario& /*scenario*/, Standby& standby) {
         std::this_thread::sleep_for(Seconds(40));  // The replay and two verifies end.
@@ -279,11 +288,11 @@ TEST(LostWrites, ABacklogOfOtherRowsDoesNotHideThem) {
 }
 
 TEST(LostWrites, TheResyncOfARangeSavesThem) {
-    lose_write_behind_backlog({.pending_entries = 2}, expect_in_undo_log);
+    lose_write_behind_backlog({.pending_entries = 2}, expect_in_undo_log, update("feeds", "n = 4242", 1));
 }
 
-/// The source restarts before it has answered `timed_out`. It has applied that write unless it loses its last ones.
-void restart_during_write(Scenario& scenario, Standby& standby, const std::string& timed_out, Seconds lost) {
+/// The source dies before it has answered `timed_out`. It has applied that write unless it loses its last ones.
+void kill_during_write(Scenario& scenario, Standby& standby, const std::string& timed_out, Seconds lost) {
     auto& world = scenario.world();
     scenario.set_links(Side::source, network::blackhole);
     std::thread writer([&] { EXPECT_FALSE(Client(world.deployment.contact_points()).execute({timed_out})); });
@@ -293,7 +302,38 @@ void restart_during_write(Scenario& scenario, Standby& standby, const std::strin
     standby.kill(Side::source, lost);
     writer.join();
     scenario.set_links(Side::source, network::open);
-    world.site(Side::source).start();
+}
+
+void restart_during_write(Scenario& scenario, Standby& standby, const std::string& timed_out, Seconds lost) {
+    kill_during_write(scenario, standby, timed_out, lost);
+    scenario.world().site(Side::source).start();
+}
+
+TEST(LostWrites, ATimedOutWriteDoesNotHideThemFromANewLeader) {
+    for (const auto& timed_out :
+         {update("feeds", "events = events + [7]", 1), update("feeds", "tags = tags + {8}", 1, "IF EXISTS"),
+          update("feeds", "tags = tags + {8}", 1)}) {
+        SCOPED_TRACE(timed_out);
+        Scenario::play({"fleet"}, [&timed_out](Scenario& scenario) {
+            Standby standby(scenario);
+            standby.write({update("feeds", "n = 4242", 1)});
+            std::this_thread::sleep_for(Seconds(1));
+            kill_during_write(scenario, standby, timed_out, Seconds(10));
+            // The entries pass two handovers, as in a rolling upgrade.
+            for (int handover = 0; handover < 2; ++handover) {
+                auto& former = scenario.leader();
+                scenario.avoid(former);
+                EXPECT_TRUE(scenario.deployment().stop(former));
+                scenario.deployment().start_all();
+                std::this_thread::sleep_for(Seconds(3));
+            }
+            scenario.leader();
+            scenario.world().site(Side::source).start();
+            standby.await_choice();
+            std::this_thread::sleep_for(Seconds(30));
+            EXPECT_THAT(standby.rows_on(Side::target), HasSubstr("4242"));
+        });
+    }
 }
 
 TEST(LostWrites, ATimedOutWriteToTheirRowDoesNotHideThem) {
@@ -320,12 +360,12 @@ TEST(LostWrites, ATimedOutWriteToTheirRowDoesNotHideThem) {
     }
 }
 
-// The follow-up names the row, and the spilled entries explain any difference. The row's first resync follows the
+// The follow-up names the row, and the spilled entries explain a missing element. The row's first resync follows the
 // verify.
 TEST(LostWrites, TheResyncOfASpilledTimeoutSavesThem) {
     Scenario::play({}, [](Scenario& scenario) {
         Standby standby = standby_with({.pending_window = 2}, scenario);
-        standby.write({update("feeds", "n = 4242", 1)});
+        standby.write({update("feeds", "tags = tags + {4242}", 1)});
         scenario.set_links(Side::target, network::cut);
         for (const int id : {2, 3, 2, 3}) standby.write({update("feeds", "tags = tags + {43}", id, "IF EXISTS")});
         restart_during_write(scenario, standby, update("feeds", "events = events + [7]", 1), Seconds(10));

@@ -110,6 +110,46 @@ TEST(Standby, AColumnThatOnlyThePrimaryHasIsNamedWithItsRemedy) {
     });
 }
 
+TEST(Standby, ATriggerThatOnlyThePrimaryHasStopsASwitchButNotTheCopy) {
+    Scenario::play({}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        const std::string trigger = "CREATE TRIGGER audit ON shop.orders USING 'shop.Audit'";
+        world.site(Side::source).execute(trigger);
+        std::this_thread::sleep_for(Seconds(5));
+        EXPECT_THAT(world.command({"check"}).output, HasSubstr("the trigger audit"));
+        succeed(world, {"schema", "copy"});
+        scenario.begin("acme", Phase::shadow_sync);
+        EXPECT_THAT(status_soon(scenario), HasSubstr("schemas_agree: shop.orders: the trigger audit"));
+        EXPECT_THAT(failover_verdict(scenario, "acme"), HasSubstr("unknown: "));
+        const auto refused = world.command({"switch", "acme", "--to", "target_primary"});
+        EXPECT_FALSE(refused.succeeded());
+        EXPECT_THAT(refused.output + refused.errors, HasSubstr("shop.orders=trigger"));
+
+        world.site(Side::target).execute(trigger);
+        std::this_thread::sleep_for(Seconds(15));
+        EXPECT_THAT(failover_verdict(scenario, "acme"), HasSubstr("safe: "));
+        succeed(world, {"run", "acme", "--until", "target_only"});
+    });
+}
+
+TEST(Standby, CassandrasCdcRequiresTheOperatorsWord) {
+    Scenario::play({}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        scenario.begin("acme", Phase::target_primary);
+        for (const auto side : routing::kSides) world.site(side).execute("ALTER TABLE shop.orders WITH cdc = true");
+        EXPECT_THAT(status_soon(scenario), HasSubstr("schemas_agree: shop.orders: the readers of its CDC"));
+        const auto refused = world.command({"complete", "acme"});
+        EXPECT_FALSE(refused.succeeded());
+        EXPECT_THAT(refused.output + refused.errors, HasSubstr("shop.orders=cdc"));
+
+        auto& proxy = scenario.deployment().proxies().front();
+        ASSERT_TRUE(scenario.deployment().stop(proxy));
+        scenario.deployment().launch(proxy, {"--accept-schema-loss", "shop.orders=cdc"});
+        EXPECT_THAT(status_soon(scenario), Not(HasSubstr("CDC")));
+        succeed(world, {"run", "acme", "--until", "target_only"});
+    });
+}
+
 TEST(Standby, APrimaryThatFailsBeforeItIsDownStillFailsOver) {
     Scenario::play({"logins", "automatic_failover"}, [](Scenario& scenario) {
         succeed(scenario.world(), {"roles", "copy"});

@@ -261,7 +261,7 @@ TEST(ClockWatch, ACorrectedHostEndsTheDispute) {
     EXPECT_FALSE(world.watch.is_disputed());
 }
 
-TEST(ClockWatch, TheOnlyClusterDoesNotSetTheTimeBeforeAPendingWrite) {
+TEST(ClockWatch, TheOnlyClusterDoesNotSetTheTimeBeforeAnEarlierWrite) {
     Steered world;
     ClockWatch watch{
         world.source, world.target, world.data_plane, {.own_clock = &world.own, .written_at = world.began}};

@@ -14,6 +14,7 @@ struct Machine {
     std::uint32_t ip = 0;  ///< in host byte order
     Disk disk;
     Nanos clock_offset{};
+    Nanos boot_clock_lag{};
     std::uint16_t last_port = 0;  ///< the ephemeral port that was chosen last
 };
 

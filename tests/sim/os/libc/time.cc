@@ -24,8 +24,9 @@ Nanos origin_of(Kernel& system, clockid_t clock) {
         case CLOCK_MONOTONIC:
         case CLOCK_MONOTONIC_COARSE:
         case CLOCK_MONOTONIC_RAW:
-        case CLOCK_BOOTTIME:
             return kSteadyOrigin;
+        case CLOCK_BOOTTIME:
+            return kSteadyOrigin - system.machine().boot_clock_lag;
         default:
             system.unsupported("the clock " + std::to_string(clock));
     }
