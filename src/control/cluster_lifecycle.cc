@@ -50,11 +50,18 @@ std::vector<std::string> ClusterLifecycle::with_shadow(Side side) const {
     return names;
 }
 
-Task<Status> ClusterLifecycle::audit(const ClusterOrder* order, std::string command) {
+Task<Status> ClusterLifecycle::audited(const ClusterOrder* order, std::string command, Task<Status> work) {
     auto entry = done_entry(command.append(" ").append(routing::to_string(order->cluster)), order->by);
     entry.forced = order->force;
     entry.reason = order->reason;
-    return coordinator_.note_in_audit(std::move(entry));
+    entry.outcome = "started";
+    AWAIT_VALUE(entry.id, book_.on_store(&StateStore::begin_audit, entry));
+    auto done = co_await std::move(work);
+    entry.outcome = done ? "done" : "failed";
+    if (!done) entry.error = done.error().what;
+    const auto ended = co_await book_.on_store(&StateStore::end_audit, entry);
+    if (!ended) log_.error("cannot store the outcome of a command", {kv("error", ended.error())});
+    co_return done;
 }
 
 void ClusterLifecycle::add_lost_rows(Side rebuilt, ClusterReport& report) const {
@@ -92,7 +99,7 @@ Task<Result<ClusterReport>> ClusterLifecycle::adopt(ClusterOrder order) {
     const auto name = routing::to_string(side);
     const auto& with = coordinator_.surroundings();
     auto hosts = with.cluster(side).status().replacement;
-    auto record = book_.cluster(side);
+    const auto record = book_.cluster(side);
     if (hosts.empty() && !with.cluster(side).is_up())
         co_return fail(Errc::conflict, fmt::format("no new cluster is reachable at the addresses of --{}; start it, or "
                                                    "restart Penumbra with its addresses",
@@ -124,16 +131,20 @@ Task<Result<ClusterReport>> ClusterLifecycle::adopt(ClusterOrder order) {
     if (order.dry_run) co_return report;
     CO_TRY(check_consent(order, report));
 
-    auto done = co_await audit(&order, "adopt");
+    AWAIT_OK(audited(&order, "adopt", accept_cluster(side, std::move(hosts), &report)));
+    co_return report;
+}
+
+Task<Status> ClusterLifecycle::accept_cluster(Side side, std::vector<std::string> hosts, ClusterReport* report) {
+    auto record = book_.cluster(side);
     record.is_retired = false;
-    if (done && hosts.empty()) done = co_await store(side, record);
-    if (done && !hosts.empty()) done = co_await replace(side, std::move(hosts));
-    CO_TRY(std::move(done));
-    auto copied = co_await with.copy_schema(side);
+    auto storing = hosts.empty() ? store(side, std::move(record)) : replace(side, std::move(hosts));
+    AWAIT_OK(std::move(storing));
+    auto copied = co_await coordinator_.surroundings().copy_schema(side);
     if (!copied)
         co_return fail(std::move(copied).error().in("the cluster is adopted but lacks the schema; repeat the command"));
-    for (const auto& left : copied.value()) report.notes.push_back("Fix by hand: " + left);
-    co_return report;
+    for (const auto& left : copied.value()) report->notes.push_back("Fix by hand: " + left);
+    co_return ok();
 }
 
 /// The migrations are marked first: from the moment that the cluster is accepted, none may fail over to it.
@@ -235,16 +246,27 @@ Task<Result<ClusterReport>> ClusterLifecycle::retire(ClusterOrder order) {
     if (order.dry_run) co_return report;
     CO_TRY(check_consent(order, report));
 
-    auto done = co_await audit(&order, "retire");
-    CO_TRY(done);
-    for (const auto& migration : report.migrations) {
+    AWAIT_OK(audited(&order, "retire", leave_cluster(&order, &report)));
+    co_return report;
+}
+
+Task<Status> ClusterLifecycle::leave_cluster(const ClusterOrder* order, ClusterReport* report) {
+    const auto side = order->cluster;
+    const auto name = routing::to_string(side);
+    const auto& with = coordinator_.surroundings();
+    for (const auto& migration : report->migrations) {
         auto change = change_without(side, migration);
-        change.force = order.force;
+        change.force = order->force;
         change.reason = fmt::format("the {} is retired", name);
-        change.by = order.by;
-        change.expectation = order.expectation ? Situations{{migration, order.expectation->at(migration)}}
-                                               : Situations{{migration, {report.situations[migration].phase}}};
-        const auto changed = co_await coordinator_.change(change);
+        change.by = order->by;
+        change.expectation = order->expectation ? Situations{{migration, order->expectation->at(migration)}}
+                                                : Situations{{migration, {report->situations[migration].phase}}};
+        auto changed = co_await coordinator_.change(change);
+        if (const auto found = book_.lookup(migration); found && changed.comparison) {
+            AWAIT_OK(jobs_.wait(found->id, Deadline::never()));
+            change.comparison = changed.comparison;
+            changed = co_await coordinator_.change(change);
+        }
         if (changed.refusal) co_return fail(changed.refusal->in(migration));
     }
     const auto is_shadowed = [](const Migration* migration) { return routing::is_shadowed(migration->phase); };
@@ -252,12 +274,11 @@ Task<Result<ClusterReport>> ClusterLifecycle::retire(ClusterOrder order) {
         co_return fail(Errc::conflict, fmt::format("a migration has begun to use the {} meanwhile", name));
     auto record = book_.cluster(side);
     record.is_retired = true;
-    done = co_await store(side, record);
-    CO_TRY(done);
+    AWAIT_OK(store(side, record));
     co_await coordinator_.on_schema();
     co_await with.forget_schema(side);
     with.owed.forget(routing::kDefaultScope);  // logged batches over both clusters, none of them acknowledged
-    co_return report;
+    co_return ok();
 }
 
 Task<Status> ClusterLifecycle::store(routing::Side side, ClusterRecord record) {

@@ -54,7 +54,11 @@ class ClusterLifecycle {
     void add_lost_rows(routing::Side rebuilt, ClusterReport& report) const;
     /// Adds the closed gates of the changes of phase that a retirement makes.
     Task<void> add_closed_gates(routing::Side retired, ClusterReport* report);
-    Task<Status> audit(const ClusterOrder* order, std::string command);
+    /// Stores the command in the audit log, awaits `work`, and stores its outcome.
+    Task<Status> audited(const ClusterOrder* order, std::string command, Task<Status> work);
+    /// What adopt() and retire() do after their checks. `hosts` are those of a cluster that has replaced the old one.
+    Task<Status> accept_cluster(routing::Side side, std::vector<std::string> hosts, ClusterReport* report);
+    Task<Status> leave_cluster(const ClusterOrder* order, ClusterReport* report);
     Task<Status> replace(routing::Side side, std::vector<std::string> hosts);
     /// Also wakes those who wait for a change of the clusters.
     Task<Status> store(routing::Side side, ClusterRecord record);

@@ -246,7 +246,7 @@ class Coordinator {
     Preflight preflight_{options_, surroundings_, book_, adjuster_, facts_, state_watch_};
     SourceCheck source_check_{options_, surroundings_, book_, adjuster_, audit_};
     ScopeService scopes_{options_, surroundings_, book_, queue_, audit_, routes_, jobs_, cleanups_};
-    CleanupCommand cleanup_{surroundings_, book_, jobs_, queue_, audit_, routes_, cleanups_};
+    CleanupCommand cleanup_{surroundings_, book_, jobs_, queue_, routes_, cleanups_};
     TenantDiscovery discovery_{options_, surroundings_, book_, routes_};
     TenantFinder tenant_finder_{options_, surroundings_};
     JobCommands job_commands_{options_, book_, jobs_, replay_scopes_, queue_, audit_, adjuster_, lifecycle_};

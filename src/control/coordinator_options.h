@@ -34,6 +34,7 @@ struct CoordinatorOptions {
     Nanos look_timeout = Seconds(10);    ///< for a look at what is left on the source
     Nanos watch_interval = Millis(250);  ///< the shortest time between two turns of one of the Coordinator's loops
     Nanos compare_wait = Seconds(30);    ///< `complete` waits so long for its verify, which then continues as a job
+    Nanos replay_wait = Seconds(15);     ///< for the results of rejected writes that an operator sends again
     UnmergeableReads unmergeable_reads = UnmergeableReads::gate;
     std::vector<std::string> expected_clients;
     std::uint64_t journal_quota = 0;  ///< compared with the disk at the start; 0: not told

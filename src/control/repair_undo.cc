@@ -27,6 +27,9 @@ Task<Result<RepairUndo::Outcome>> RepairUndo::apply(Action action, std::string m
     if (!applied) {
         audit.outcome = "failed";
         audit.error = to_string(applied.error().code);  // the message may quote a value
+    } else if (outcome.kept > 0) {
+        audit.outcome = "failed";
+        audit.error = fmt::format("the undo log has kept {} values", outcome.kept);
     }
     auto noted = co_await coordinator_.note_in_audit(std::move(audit));
     CO_TRY(std::move(applied));

@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "base/plural.h"
 #include "cql/types/token.h"
 #include "sync/pending/effect.h"
 #include "sync/pending/key_only_inserts.h"
@@ -45,17 +46,26 @@ Result<std::vector<sync::OwedResync>> read_rows(const journal::Journal& journal,
 }
 
 /// A failover takes the resync of a row for an unacknowledged write. It lists a range as at risk.
-Task<Status> resync_as_ranges(journal::Journal* journal, journal::EntryInfo entry, std::vector<sync::OwedResync> rows) {
+Task<Result<std::vector<journal::EntryId>>> resync_as_ranges(journal::Journal* journal, journal::EntryInfo entry,
+                                                             std::vector<sync::OwedResync> rows) {
+    std::vector<journal::EntryId> resyncs;
     for (const auto& row : rows) {
         sync::OwedResync order{row.keyspace, row.table, {}, row.first_read, row.range};
         if (!row.partition_key.empty()) order.range = sync::TokenRange::of(cql::murmur3_token(row.partition_key));
         // After a failure the earlier requests stay, which does no harm.
-        AWAIT_OK(sync::append_resync(journal, entry.stream, entry.scope, order));
+        AWAIT_VALUE(const auto id, sync::append_resync(journal, entry.stream, entry.scope, order));
+        resyncs.push_back(id);
     }
-    co_return ok();
+    co_return resyncs;
 }
 
 }  // namespace
+
+std::string SetAsideReport::shortfall() const {
+    const auto total = plural(done.size() + failed.size() + pending.size(), "write");
+    if (!failed.empty()) return fmt::format("{} of {} failed", failed.size(), total);
+    return pending.empty() ? "" : fmt::format("the cluster has not accepted {} of {} yet", pending.size(), total);
+}
 
 Result<std::optional<routing::ScopeId>> SetAside::scope_of(const std::optional<std::string>& migration) const {
     if (!migration) return std::optional<routing::ScopeId>();
@@ -103,7 +113,7 @@ Task<Result<std::vector<sync::OwedResync>>> SetAside::keep_key_only_inserts(jour
     co_return std::vector<sync::OwedResync>(inserts.rows.begin(), inserts.rows.end());
 }
 
-Task<Status> SetAside::resync_instead(journal::SetAsideEntry entry) {
+Task<Result<std::vector<journal::EntryId>>> SetAside::resync_instead(journal::SetAsideEntry entry) {
     const auto id = entry.entry.id;
     auto read = [&journal = journal_, id] { return read_rows(journal, id); };
     auto rows = co_await call_on(background_, std::move(read));
@@ -111,13 +121,13 @@ Task<Status> SetAside::resync_instead(journal::SetAsideEntry entry) {
     if (rows.value().empty())
         co_return fail(Errc::unsupported,
                        "the rows of this write are not known; run `penumbra verify --repair`, then drop it");
-    AWAIT_OK(resync_as_ranges(&journal_, entry.entry, std::move(rows).value()));
+    AWAIT_VALUE(auto resyncs, resync_as_ranges(&journal_, entry.entry, std::move(rows).value()));
     // Only now: in between both are owed.
     if (!journal_.drop_set_aside(id)) co_return fail(Errc::not_found, "it is no longer among the rejected writes");
-    co_return ok();
+    co_return resyncs;
 }
 
-Task<Status> SetAside::act(Action action, journal::SetAsideEntry entry) {
+Task<Result<std::vector<journal::EntryId>>> SetAside::act(Action action, journal::SetAsideEntry entry) {
     const auto id = entry.entry.id;
     if (action == Action::resync) {
         AWAIT_OK(keep_key_only_inserts(entry.entry));
@@ -139,7 +149,35 @@ Task<Status> SetAside::act(Action action, journal::SetAsideEntry entry) {
     }
     const bool there = action == Action::retry ? journal_.retry_set_aside(id) : journal_.drop_set_aside(id);
     if (!there) co_return fail(Errc::not_found, "it is no longer among the rejected writes");
-    co_return ok();
+    co_return std::vector<journal::EntryId>(action == Action::retry ? 1 : 0, id);
+}
+
+bool SetAside::awaits_replay(const Resent& resent) const {
+    // is_owed() does not see a write that only the disk has.
+    const bool has_spilled = journal_.owed_of(resent.entry.stream, resent.entry.scope).on_disk > 0;
+    return std::ranges::any_of(resent.writes, [&](journal::EntryId id) {
+        return (has_spilled || journal_.is_owed(id)) && !journal_.set_aside_entry(id);
+    });
+}
+
+Task<void> SetAside::report_results(std::vector<Resent> resent, SetAsideReport* report) {
+    const auto by = Deadline::in(Shard::here().clock(), coordinator_.options().replay_wait);
+    for (const auto& one : resent) {
+        const auto has_result = [&] { return !awaits_replay(one); };
+        co_await journal_.changed().wait_until(by, has_result);
+    }
+    for (const auto& one : resent) {
+        const auto id = one.entry.id.value();
+        std::optional<journal::SetAsideEntry> rejected;
+        for (auto write = one.writes.begin(); write != one.writes.end() && !rejected; ++write)
+            rejected = journal_.set_aside_entry(*write);
+        if (rejected) {
+            report->failed.push_back(
+                {id, fmt::format("rejected again, as entry {}: {}", rejected->entry.id.value(), rejected->reason)});
+        } else {
+            (awaits_replay(one) ? report->pending : report->done).push_back(id);
+        }
+    }
 }
 
 Task<Result<SetAsideReport>> SetAside::carry_out(Action action, SetAsideOrder order) {
@@ -171,22 +209,29 @@ Task<Result<SetAsideReport>> SetAside::carry_out(Action action, SetAsideOrder or
     std::string ids;
     for (const auto& entry : entries) ids += fmt::format("{}{}", ids.empty() ? "" : ", ", entry.entry.id.value());
     audit.gates.push_back({MoveGate::nothing_set_aside, false, fmt::format("entries {}", ids.empty() ? "none" : ids)});
-    AWAIT_OK(coordinator_.note_in_audit(std::move(audit)));
+    audit.outcome = "started";
+    auto& book = coordinator_.book();
+    AWAIT_VALUE(audit.id, book.on_store(&StateStore::begin_audit, audit));
     // The replay sends retried writes to a primary from the youngest on, so it must see them in that order.
     if (action == Action::retry) std::ranges::sort(entries, std::greater(), [](auto& one) { return one.entry.id; });
-    for (auto& entry : entries) {
-        const auto id = entry.entry.id.value();
-        auto done = co_await act(action, std::move(entry));
-        if (done) {
-            report.done.push_back(id);
+    std::vector<Resent> resent;
+    for (const auto& entry : entries) {
+        auto writes = co_await act(action, entry);
+        if (writes) {
+            resent.push_back({entry.entry, std::move(*writes)});
         } else {
-            report.failed.push_back({id, done.error().what});
+            report.failed.push_back({entry.entry.id.value(), writes.error().what});
         }
     }
-    if (action == Action::retry) std::ranges::reverse(report.done);
+    if (action == Action::retry) std::ranges::reverse(resent);
     // A crash after the response must not bring the entries back as rejected.
     co_await sync::flush(&journal_);
+    co_await report_results(std::move(resent), &report);
     report.left = journal_.set_aside_entries(number, kAll).size();
+    audit.error = report.shortfall();
+    audit.outcome = !report.failed.empty() ? "failed" : report.pending.empty() ? "done" : "pending";
+    const auto ended = co_await book.on_store(&StateStore::end_audit, audit);
+    if (!ended) log_.error("cannot store the outcome of a command", {kv("error", ended.error())});
     co_return report;
 }
 

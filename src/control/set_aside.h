@@ -35,12 +35,16 @@ struct SetAsideReport {
         std::string why;
     };
     std::vector<Failed> failed;
-    std::uint64_t left = 0;  ///< still set aside, of the order's migration
+    std::vector<std::uint64_t> pending;  ///< the replay has not reached a result for them in time
+    std::uint64_t left = 0;              ///< still set aside, of the order's migration
+
+    /// Why the order is not done. Empty if it is.
+    std::string shortfall() const;
 };
 
 /// What an operator can do with owed writes that a cluster refused for good: see them, offer them again, have their
 /// rows made equal by reading, or give them up. Lives on the control shard; reads the journal on the background shard.
-/// Every order that changes something is in the audit log.
+/// Every order that changes something is in the audit log. retry() and resync() wait for the cluster's response.
 ///
 /// No read shows the TTL of a key-only row, so neither a resync nor a verify can replace its INSERT. resync() and
 /// drop() leave each such INSERT pending for a shadow, as a statement of its own.
@@ -61,16 +65,26 @@ class SetAside {
   private:
     enum class Action : std::uint8_t { retry, resync, drop };
     Task<Result<SetAsideReport>> carry_out(Action action, SetAsideOrder order);
-    Task<Status> act(Action action, journal::SetAsideEntry entry);
+    /// A rejected write, and the pending writes that an action has made of it.
+    struct Resent {
+        journal::EntryInfo entry;
+        std::vector<journal::EntryId> writes;
+    };
+    /// Returns the pending writes whose result is that of the action.
+    Task<Result<std::vector<journal::EntryId>>> act(Action action, journal::SetAsideEntry entry);
     /// Returns the rows of the INSERTs that stay pending.
     Task<Result<std::vector<sync::OwedResync>>> keep_key_only_inserts(journal::EntryInfo entry);
-    Task<Status> resync_instead(journal::SetAsideEntry entry);
+    Task<Result<std::vector<journal::EntryId>>> resync_instead(journal::SetAsideEntry entry);
+    bool awaits_replay(const Resent& resent) const;
+    /// Waits for the replay for a while, and adds each write to one list of the report.
+    Task<void> report_results(std::vector<Resent> resent, SetAsideReport* report);
     Result<std::optional<routing::ScopeId>> scope_of(const std::optional<std::string>& migration) const;
     std::string name_of(std::uint32_t scope) const;
 
     journal::Journal& journal_;
     Coordinator& coordinator_;
     Shard& background_;
+    Log log_{"control"};
 };
 
 }  // namespace penumbra::control

@@ -42,9 +42,13 @@ struct LeaseLayout : fleet::WireLayout {
         auto& [state, report, left, page_rows] = result;
         wire(state, report, left, page_rows);
     }
+    /// A member finds out by itself that a replica is away.
+    static void fields(auto& wire, Is<sync::EveryReplica> auto& every) {
+        wire(every.side, every.is_required, every.are_three);
+    }
     static void fields(auto& wire, Is<sync::LeasedJob> auto& job) {
-        auto& [id, reads, scope_id, scope, tenant_columns, primary, unknown_timestamp, probes_ttls] = job;
-        wire(id, reads, scope_id, scope, tenant_columns, primary, unknown_timestamp, probes_ttls);
+        auto& [id, reads, scope_id, scope, tenant_columns, primary, unknown_timestamp, probes_ttls, replicas] = job;
+        wire(id, reads, scope_id, scope, tenant_columns, primary, unknown_timestamp, probes_ttls, replicas);
     }
     static void fields(auto& wire, Is<sync::LeasedSplit> auto& split) {
         auto& [job, keyspace, table, digest, range, partitions, last_rows, method, rule, has_ttl, writes, page] = split;

@@ -297,6 +297,7 @@ json::object to_json(const control::ChangeReport& report) {
     out["gates"] = std::move(gates);
     if (report.dry_run && !report.refusal) out["expect"] = expectation_json({{report.migration, report.situation()}});
     if (report.to == routing::Phase::target_only) out["left_on_source"] = to_json(report.left_on_source);
+    if (report.comparison) out["comparison"] = report.comparison->value();
     return out;
 }
 

@@ -41,6 +41,10 @@ Result<control::ChangeOrder> parse_change(std::string name, Command command, std
         TRY(const auto phase, routing::parse_phase(*to));
         order.to = phase;
     }
+    if (command == Command::switch_ || command == Command::complete) {
+        TRY(const auto comparison, body.number("comparison"));
+        if (comparison) order.comparison = control::JobId(*comparison);
+    }
     TRY(order.dry_run, body.boolean("dry_run"));
     TRY(order.force, body.boolean("force"));
     TRY(order.reason, body.reason());

@@ -89,6 +89,7 @@ json::object to_json(const control::SetAsideReport& report) {
     for (const auto& [entry, why] : report.failed) failed.push_back(json::object{{"entry", entry}, {"error", why}});
     return {{"done", json::array(report.done.begin(), report.done.end())},
             {"failed", std::move(failed)},
+            {"pending", json::array(report.pending.begin(), report.pending.end())},
             {"left", report.left}};
 }
 
@@ -189,7 +190,10 @@ Task<Result<http::Response>> Api::order_set_aside(Call call, SetAsideAction acti
         CO_TRY(control::check_expectation(parsed.expectation, found.name, present));
     }
     AWAIT_VALUE(const auto report, (options_.set_aside->*action)(parsed.order));
-    if (!parsed.order.dry_run) co_return http::json_response(to_json(report));
+    if (!parsed.order.dry_run && !report.failed.empty())
+        co_return http::error_response(Error(Errc::conflict, report.shortfall()),
+                                       "`penumbra rejected list` shows why each write is rejected", 0, to_json(report));
+    if (!parsed.order.dry_run) co_return http::json_response(to_json(report), report.pending.empty() ? 200 : 202);
     const auto* participle = action == &control::SetAside::retry    ? "retried"
                              : action == &control::SetAside::resync ? "resynced"
                                                                     : "dropped";

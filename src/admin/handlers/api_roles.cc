@@ -67,6 +67,13 @@ boost::json::object roles_json(const control::RoleCopy::Request& request, const 
             {"notes", boost::json::array(report.notes.begin(), report.notes.end())}};
 }
 
+/// Why the copy is not done. Empty if it is.
+std::string shortfall_of(const control::RoleReport& report) {
+    if (!std::ranges::all_of(report.steps, [](const auto& step) { return step.error.empty(); }))
+        return "some statements were refused";
+    return report.manual.empty() ? "" : "some steps are left to the operator";
+}
+
 }  // namespace
 
 Task<Result<http::Response>> Api::copy_roles(Call call) {
@@ -77,15 +84,14 @@ Task<Result<http::Response>> Api::copy_roles(Call call) {
         entry.reason = fmt::format("to the {}", routing::to_string(asked.to));
         if (!asked.adopted.patterns.empty())
             entry.reason += fmt::format(", adopting {}", fmt::join(asked.adopted.patterns, ", "));
-        if (!done) {
-            entry.error = done.error().what;
-        } else if (!std::ranges::all_of(done.value().steps, [](const auto& step) { return step.error.empty(); })) {
-            entry.error = "some statements were refused";
-        }
+        entry.error = done ? shortfall_of(*done) : done.error().what;
         if (!entry.error.empty()) entry.outcome = "failed";
         AWAIT_OK(coordinator_.note_in_audit(std::move(entry)));
     }
     CO_TRY(const auto report, std::move(done));
+    if (const auto shortfall = shortfall_of(report); !asked.dry_run && !shortfall.empty())
+        co_return http::error_response(Error(Errc::conflict, shortfall), "`penumbra roles diff` shows the differences",
+                                       0, roles_json(asked, report));
     co_return http::json_response(roles_json(asked, report));
 }
 

@@ -6,6 +6,7 @@
 
 #include "admin/documents/json.h"
 #include "admin/handlers/api.h"
+#include "base/plural.h"
 #include "control/checks/cluster_advice.h"
 #include "control/checks/others_rows.h"
 #include "control/model/ownership.h"
@@ -36,15 +37,23 @@ json::object as_object(schema::SchemaChangeRecord record, const cql::KeyspaceMap
     return one;
 }
 
+/// Why the copy is not done. Empty if it is.
+std::string shortfall_of(const schema::SchemaCopy::Report& report) {
+    using enum schema::SchemaChangeRecord::Outcome;
+    const auto missing = static_cast<std::size_t>(std::ranges::count_if(report.steps, [](const auto& step) {
+        return step.outcome != same && step.outcome != translated && step.outcome != nothing;
+    }));
+    if (missing > 0)
+        return fmt::format("{} of {} could not be applied", missing, plural(report.steps.size(), "statement"));
+    return report.left.empty() ? "" : "it left " + plural(report.left.size(), "difference");
+}
+
 control::AuditEntry audit_of(const Result<schema::SchemaCopy::Report>& copied, const std::string& by) {
     auto entry = control::done_entry("schema copy", by);
-    if (copied) {
-        entry.reason = fmt::format("{} statements, {} differences remain", copied.value().steps.size(),
-                                   copied.value().left.size());
-    } else {
-        entry.outcome = "failed";
-        entry.error = copied.error().what;
-    }
+    if (copied)
+        entry.reason = fmt::format("{} statements, {} differences remain", copied->steps.size(), copied->left.size());
+    entry.error = copied ? shortfall_of(*copied) : copied.error().what;
+    if (!entry.error.empty()) entry.outcome = "failed";
     return entry;
 }
 
@@ -174,6 +183,9 @@ Task<Result<http::Response>> Api::schema_copy(Call call) {
     out["left"] = json::value_from(report.left);
     out["not_carried"] = json::value_from(report.not_carried);
     out["nodes_agree"] = report.nodes_agree;
+    if (const auto shortfall = shortfall_of(report); !dry_run && !shortfall.empty())
+        co_return http::error_response(Error(Errc::conflict, shortfall), "`penumbra schema diff` shows the differences",
+                                       0, std::move(out));
     co_return http::json_response(out);
 }
 

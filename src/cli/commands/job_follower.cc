@@ -176,7 +176,7 @@ Exit JobFollower::ended(const Reply& reply) {
                                       state == "cancelled" ? "was cancelled" : "failed", why == "-" ? "" : ": " + why);
         return Exit::refused;
     }
-    if (text(job, "kind") == "cleanup" && count(job, "result/unread") > 0) return Exit::refused;
+    if (count(job, "result/unread") > 0) return Exit::refused;
     if (text(job, "kind") != "verify" && count(job, "result/rejected") > 0) return Exit::refused;
     return text(job, "kind") == "verify" && differences_left(job) > 0 ? Exit::refused : Exit::done;
 }

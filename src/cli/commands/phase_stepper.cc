@@ -15,12 +15,6 @@ namespace json = boost::json;
 
 namespace {
 
-bool lacks_comparison(const json::value& change) {
-    return std::ranges::any_of(list(change, "gates"), [](const auto& gate) {
-        return text(gate, "gate") == "source_compared" && !truth(gate, "passed");
-    });
-}
-
 /// The server replays pending writes, and compares rows again whose write may still come.
 bool opens_by_itself(const json::value& change) {
     const auto& gates = list(change, "gates");
@@ -35,10 +29,15 @@ Result<Reply> PhaseStepper::change_phase(const Request& request) {
     const auto begun = Clock::system().now();
     auto reply = session_.client().send(request);
     // The verify of a large migration outlasts the request that started it.
-    if (reply && reply.value().refused() && lacks_comparison(reply.value().document)) {
-        TRY(const auto migration, session_.client().send({Method::get, migration_path(command_.name)}));
-        auto job = job_under_way(migration.document);
-        if (job && std::holds_alternative<Reply>(jobs_.watch(std::move(*job)))) reply = session_.client().send(request);
+    while (reply && has_number(reply.value().document, "comparison")) {
+        const auto comparison = count(reply.value().document, "comparison");
+        TRY(auto job, session_.client().send({Method::get, fmt::format("/v1/jobs/{}", comparison)}));
+        if (job.refused() || !std::holds_alternative<Reply>(jobs_.watch(std::move(job)))) break;
+        auto repeated = request;
+        repeated.body["comparison"] = comparison;
+        reply = session_.client().send(repeated);
+        // A new leader has started another verify. The same one is named again only if another job keeps it waiting.
+        if (reply && count(reply.value().document, "comparison") == comparison) break;
     }
     if (reply && !reply.value().refused()) {
         const auto& document = reply.value().document;

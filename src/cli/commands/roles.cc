@@ -50,7 +50,7 @@ std::string roles_text(const Command& command, const boost::json::value& report)
 
 Exit run_roles(Session& session) {
     const auto& command = session.command();
-    REPLY_OR_EXIT(const auto reply, session.ask(roles_request(command)));
+    REPLY_OR_EXIT(const auto reply, session.ask_for_report(roles_request(command), "steps"));
     const auto& report = reply.document;
     session.print(reply, roles_text(command, report));
     const auto& steps = list(report, "steps");

@@ -126,6 +126,12 @@ std::variant<Reply, Exit> Session::ask(const Request& request) {
     return accept(is_long_command && changes_nothing ? send_patiently(request) : client_.send(request), request.method);
 }
 
+std::variant<Reply, Exit> Session::ask_for_report(const Request& request, std::string_view member) {
+    auto reply = client_.send(request);
+    if (reply && find(reply->document, member)) return std::move(*reply);
+    return accept(std::move(reply), request.method);
+}
+
 std::variant<Reply, Exit> Session::accept(Result<Reply> reply, Method method) {
     if (!reply) return unreachable(reply.error(), method);
     if (reply.value().refused()) return refused(reply.value());

@@ -45,6 +45,8 @@ class Session {
 
     /// Returns an exit status if the request failed. The user was told then.
     std::variant<Reply, Exit> ask(const Request& request);
+    /// The same, but a refusal that has `member` is returned too. It is the report of work that is partly done.
+    std::variant<Reply, Exit> ask_for_report(const Request& request, std::string_view member);
     /// The same for a request that the caller has sent.
     std::variant<Reply, Exit> accept(Result<Reply> reply, Method method);
     /// Outlasts a restart or a change of leader. The request must be safe to repeat.

@@ -80,8 +80,10 @@ Handler orders_rejected(const char* done) {
         if (command.all) body["all"] = true;
         if (!command.confirm.empty()) body["confirm"] = command.confirm;
         if (command.dry_run) return preview(session, request);
-        return send_and_tell(session, session.as_shown(request),
-                             [done](const auto& it) { return render_set_aside_report(it, done); });
+        REPLY_OR_EXIT(const auto reply, session.ask_for_report(session.as_shown(request), "failed"));
+        return tell_reply(
+            session, reply, [done](const auto& it) { return render_set_aside_report(it, done); },
+            [](const json::value& it) { return !list(it, "pending").empty(); });
     };
 }
 
@@ -104,7 +106,9 @@ Exit copy_schema_with(Session& session, json::object body) {
     const auto render = [&](const json::value& it) {
         return render_schema_copy(it, command.is_brief ? Steps::refused : Steps::all);
     };
-    return send_and_tell(session, {Method::post, "/v1/schema/copy", std::move(body)}, render, has_schema_difference);
+    REPLY_OR_EXIT(const auto reply,
+                  session.ask_for_report({Method::post, "/v1/schema/copy", std::move(body)}, "steps"));
+    return tell_reply(session, reply, render, has_schema_difference);
 }
 
 Exit run_create(Session& session) {

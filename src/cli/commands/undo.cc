@@ -29,11 +29,12 @@ Exit change_undo_log(Session& session) {
         if (next != 0) request.body["after"] = next;
         more = next != 0 || truth(outcome, "has_more");
     }
+    const auto end = kept > 0 ? Exit::refused : Exit::done;
     if (command.format == Format::json) {
         boost::json::object total{{"done", done}};
         if (restores) total["kept"] = kept;
         out << total << '\n';
-        return Exit::done;
+        return end;
     }
     if (command.is_brief && done + kept == 0) return Exit::done;
     out << counted(done, "value") << (restores ? " restored\n" : " dropped\n");
@@ -44,7 +45,7 @@ Exit change_undo_log(Session& session) {
             << "So does the removal of a row or value that the shadow may only have missed.\n"
             << "See `penumbra undo list " << command.name << "`.\n";
     }
-    return Exit::done;
+    return end;
 }
 
 std::string undo_line(const boost::json::value& entry, Verb verb) {

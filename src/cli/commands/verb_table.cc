@@ -187,13 +187,14 @@ const VerbRow kVerbs[] = {
      "  penumbra rejected export acme > acme.cql"},
     {Verb::set_aside_retry, Topic::rejected, Takes::each_or_server, orders_rejected("retried"), "rejected retry",
      "[NAME]", "Send rejected writes to the cluster again",
-     "Fix the cause first, such as a missing table. A write that is rejected again returns to the list.\n\n"
+     "Fix the cause first, such as a missing table. A write that is rejected again returns to the list.\n"
+     "The exit status is 0 only if the cluster has accepted every write within 15 s.\n\n"
      "Examples:\n"
      "  penumbra rejected retry acme\n"
      "  penumbra rejected retry acme --entry 4711",
      {kRejectedEntry, kReason, dry_run()}},
     {Verb::set_aside_resync, Topic::rejected, Takes::each_or_server,
-     orders_rejected("pending again, as resyncs of their rows"), "rejected resync", "[NAME]",
+     orders_rejected("resynced"), "rejected resync", "[NAME]",
      "Copy the rows of rejected writes from the primary instead",
      "Use it for statements that the cluster will never accept.\n\n"
      "Example:\n"
@@ -388,6 +389,7 @@ const VerbRow kVerbs[] = {
     {Verb::complete, Topic::end, Takes::each, run_phase_change, "complete", "NAME",
      "Stop writing to the source: target_primary -> target_only",
      "This last step cannot be undone. On a terminal you type the migration's name to confirm it.\n"
+     "It compares both clusters first, however recent the last verify is.\n"
      "It lists the tenants' rows in tables that the migration does not cover.\n\n"
      "Examples:\n"
      "  penumbra complete acme --dry-run\n"

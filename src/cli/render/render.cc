@@ -120,9 +120,10 @@ std::string render_newer_advice(const json::value& job) {
     if (count(job, "result/newer_on_shadow") == 0 || differences_left(job) == 0) return {};
     if (count(job, "result/rejected") > 0) return {};  // the refusal names its own remedy
     return fmt::format(
-        "Some values are newer on the shadow: a writer bypassed Penumbra, or a write was lost in a crash.\n"
-        "--repair leaves them. `penumbra verify {0} --discard-newer` moves them to the undo log, and\n"
-        "`penumbra undo restore {0}` can then write them to both clusters.\n",
+        "Some values are newer on the shadow: a client has bypassed Penumbra, a write was lost in a crash, or only\n"
+        "some replicas had them. They may be the only copy, so --repair leaves them. To keep them, run both:\n"
+        "`penumbra verify {0} --discard-newer` moves them to the undo log, and\n"
+        "`penumbra undo restore {0}` writes them to both clusters.\n",
         text(job, "migration"));
 }
 

@@ -131,6 +131,8 @@ std::string render_set_aside_report(const json::value& document, std::string_vie
     std::string out = fmt::format("{} {}", counted(list(document, "done").size(), "write"), done);
     const auto left = count(document, "left");
     out += left > 0 ? fmt::format("; {} still rejected\n", grouped(left)) : "; none is rejected now\n";
+    if (const auto pending = list(document, "pending").size(); pending > 0)
+        out += fmt::format("{} still pending; `penumbra journal status` shows the replay\n", counted(pending, "write"));
     for (const auto& one : list(document, "failed"))
         out += fmt::format("  entry {}: {}\n", text(one, "entry"), text(one, "error"));
     return out;

@@ -22,6 +22,7 @@ struct ChangeOrder {
     std::string by = {};                                ///< who orders it, for the audit log; empty: not known
     sync::SampleSize sample = sync::SampleSize::dense;  ///< before a change of the primary
     Expectation expectation = std::nullopt;
+    std::optional<JobId> comparison = std::nullopt;  ///< see ChangeReport
 };
 
 struct ChangeReport {
@@ -35,6 +36,8 @@ struct ChangeReport {
     std::vector<GateResult> gates;
     /// For target_only: rows of its tenants that the source keeps, in tables that the migration does not cover.
     std::vector<Remaining> left_on_source;
+    /// For target_only: the command's verify, if it outlasts the request. An order that names it continues the command.
+    std::optional<JobId> comparison = std::nullopt;
     /// Why nothing was changed; the gates then say more.
     std::optional<Error> refusal;
 

@@ -112,13 +112,11 @@ Task<Result<JobView>> CleanupCommand::start(CleanupOrder order) {
     if (planned.cluster == routing::Side::target) {
         AWAIT_OK(log_.add(std::move(cleaned), entry.at));
     }
-    AWAIT_VALUE(auto view, jobs_.start_cleanup(migration, entry.at, std::move(kept), order.pace));
-    entry.reason = fmt::format("job {}, on the {}{}", view.record.id.value(), routing::to_string(planned.cluster),
+    entry.reason = fmt::format(", on the {}{}", routing::to_string(planned.cluster),
                                order.counters == Counters::everywhere ? ", with counters" : "");
     entry.forced = order.force;
     if (order.force) entry.reason += ": " + order.reason;
-    co_await audit_.record(std::move(entry));
-    co_return view;
+    co_return co_await jobs_.start_cleanup(migration, entry.at, std::move(kept), order.pace, entry);
 }
 
 }  // namespace penumbra::control

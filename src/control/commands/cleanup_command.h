@@ -3,7 +3,6 @@
 #include <optional>
 #include <string>
 
-#include "control/audit_log.h"
 #include "control/commands/command_queue.h"
 #include "control/failover/health_monitor.h"
 #include "control/model/cleanup_plan.h"
@@ -33,15 +32,9 @@ Situation situation_of(const CleanupPlan& plan);
 /// be edited or be deleted, and no other migration can overlap it.
 class CleanupCommand {
   public:
-    CleanupCommand(const Surroundings& surroundings, Book& book, Jobs& jobs, CommandQueue& queue, AuditLog& audit,
+    CleanupCommand(const Surroundings& surroundings, Book& book, Jobs& jobs, CommandQueue& queue,
                    const RoutePublisher& routes, CleanupLog& log)
-        : surroundings_(surroundings),
-          book_(book),
-          jobs_(jobs),
-          queue_(queue),
-          audit_(audit),
-          routes_(routes),
-          log_(log) {}
+        : surroundings_(surroundings), book_(book), jobs_(jobs), queue_(queue), routes_(routes), log_(log) {}
 
     /// The plan, with the rows that can be estimated in a few seconds. Changes nothing.
     Task<Result<CleanupPlan>> dry_run(CleanupOrder order);
@@ -54,7 +47,6 @@ class CleanupCommand {
     Book& book_;
     Jobs& jobs_;
     CommandQueue& queue_;
-    AuditLog& audit_;
     const RoutePublisher& routes_;
     CleanupLog& log_;
 };

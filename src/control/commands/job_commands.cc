@@ -56,29 +56,32 @@ Task<Result<JobView>> JobCommands::start(std::string name, JobKind kind, bool re
     // A failover does not wait for its turn.
     CO_TRY(check_no_failover(*book_.find(migration.id), migration.phase));
     CO_TRY(jobs_.check_idle(migration));
-    AWAIT_VALUE(auto view, jobs_.start(*book_.find(migration.id), kind, repair, pace, mandate, extent));
     auto entry = done_entry(to_string(kind), std::move(by), migration.name);
-    entry.at = view.record.started_at;
     entry.from = migration.phase;
-    entry.reason = fmt::format("job {}{}", view.record.id.value(), repair ? ", with repair" : "");
+    if (repair) entry.reason += ", with repair";
     if (mandate == RepairMandate::discard_newer) entry.reason += ", discards newer values";
-    if (book_.find(migration.id)->sync.verifies_doubts_only && kind == JobKind::verify && extent.sample == 1)
-        entry.reason += ", the rows in doubt";
     if (extent.sample < 1) entry.reason += fmt::format(", a sample of {:g} %", 100 * extent.sample);
-    co_await audit_.record(std::move(entry));
-    co_return view;
+    co_return co_await jobs_.start(*book_.find(migration.id), kind, repair, pace, mandate, extent, std::move(entry));
 }
 
 Task<Result<JobView>> JobCommands::stop(JobId id, std::string by) {
     const auto hold = queue_.gate.try_hold();
     if (!hold) co_return stopping();
     AWAIT_VALUE(const auto view, jobs_.view(id));
-    if (view.record.state == JobState::running) {
-        const auto deadline = Deadline::in(Shard::here().clock(), options_.job_stop_timeout);
-        AWAIT_OK(jobs_.stop(view.record.scope, deadline));
-        co_await record(view, "stop", "", std::move(by));
+    if (view.record.state != JobState::running) co_return view;
+    const auto scope = view.record.scope;
+    const auto deadline = Deadline::in(Shard::here().clock(), options_.job_stop_timeout);
+    // Otherwise the next doubt would start the verify again, such as that of a restart. The job's end stores this.
+    if (is_running(scope, id)) {
+        book_.note(scope, event::VerifyStopped{});
+        AWAIT_OK(jobs_.stop(scope, deadline));
     }
-    co_return co_await jobs_.view(id);
+    AWAIT_VALUE(auto ended, jobs_.view(id));
+    if (ended.record.state == JobState::running)
+        co_return fail(Errc::unavailable,
+                       fmt::format("the end of job {} is not stored, so a restart may resume it", id.value()));
+    co_await record(view, "stop", "", std::move(by));
+    co_return ended;
 }
 
 }  // namespace penumbra::control

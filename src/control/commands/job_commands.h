@@ -35,6 +35,10 @@ class JobCommands {
     Task<Result<JobView>> stop(JobId id, std::string by);
     /// See Jobs::wait().
     Task<Status> wait(routing::ScopeId scope, Deadline by) { return jobs_.wait(scope, by); }
+    bool is_running(routing::ScopeId scope, JobId id) const {
+        const auto job = jobs_.running(scope);
+        return job && job->id == id;
+    }
     Status check_no_cleanup(const Migration& migration) const { return jobs_.check_no_cleanup(migration); }
 
   private:

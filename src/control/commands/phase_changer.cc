@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "control/checks/schema_notes.h"
+#include "control/model/data_gates.h"
 #include "control/model/refusals.h"
 
 namespace penumbra::control {
@@ -51,29 +52,55 @@ Task<ChangeReport> PhaseChanger::change(ChangeOrder order) {
     const bool confirms = order.force && order.command != Command::cancel;
     if (const auto found = book_.lookup(order.migration); found && found.value().sync.is_unconfirmed && confirms)
         co_return co_await confirm(found.value(), std::move(order));
-    auto lacks = Lacks::nothing;
-    auto report = co_await try_change(order, &lacks);
-    const auto found = book_.lookup(report.migration);
+    auto comparison = take_comparison(order);
+    auto lacks = Lacks::end_of_job;
+    ChangeReport report;
+    if (!comparison) {
+        lacks = Lacks::nothing;
+        report = co_await try_change(order, &lacks);
+    }
+    const auto found = book_.lookup(order.migration);
     if (lacks == Lacks::nothing || !found) co_return report;
+    const auto id = found.value().id;
     // Other commands go on while the verify runs.
     if (lacks != Lacks::end_of_job) {
         const PaceChange pace;
         const bool repairs = lacks == Lacks::repair;
-        const VerifyExtent extent{.skips_proven_rows = repairs};
+        const VerifyExtent extent{.restarts = !repairs, .skips_proven_rows = repairs};
         const auto job = co_await jobs_.start(report.migration, JobKind::verify, repairs, pace, order.by,
                                               RepairMandate::automatic, extent);
         if (!job) {
             report.refusal = job.error();
             co_return report;
         }
+        if (!repairs) comparison = Comparison{job.value().record.id, job.value().record.started_at};
     }
-    const auto ended =
-        co_await jobs_.wait(found.value().id, Deadline::in(Shard::here().clock(), options_.compare_wait));
+    const auto ended = co_await jobs_.wait(id, Deadline::in(Shard::here().clock(), options_.compare_wait));
     if (!ended)
         log_.info("the verify before a change of phase continues in the background",
-                  {kv("migration", report.migration)});
-    report = co_await try_change(std::move(order), nullptr);
+                  {kv("migration", found.value().name)});
+    const auto compared_since = comparison.transform([](const Comparison& one) { return one.started_at; });
+    report = co_await try_change(std::move(order), nullptr, compared_since);
+    if (report.refusal && comparison && !ended) {
+        comparisons_.insert_or_assign(id, *comparison);
+        report.comparison = comparison->job;
+    }
     co_return report;
+}
+
+std::optional<PhaseChanger::Comparison> PhaseChanger::take_comparison(const ChangeOrder& order) {
+    constexpr WallMicros kRepeatWithin = Micros(Seconds(60)).count();
+    const auto found = book_.lookup(order.migration);
+    if (!found || !order.comparison || order.dry_run || order.force) return std::nullopt;
+    const auto& migration = found.value();
+    const auto kept = comparisons_.find(migration.id);
+    if (kept == comparisons_.end() || kept->second.job != *order.comparison) return std::nullopt;
+    const auto comparison = comparisons_.extract(kept).mapped();
+    const auto& verify = migration.sync.full_verify;
+    const bool has_just_ended = verify && verify->started_at >= comparison.started_at &&
+                                Shard::here().clock().wall_micros() - verify->finished_at <= kRepeatWithin;
+    if (!has_just_ended && !jobs_.is_running(migration.id, comparison.job)) return std::nullopt;
+    return comparison;
 }
 
 Task<ChangeReport> PhaseChanger::confirm(Migration migration, ChangeOrder order) {
@@ -114,7 +141,7 @@ Task<ChangeReport> PhaseChanger::confirm(Migration migration, ChangeOrder order)
     co_return report;
 }
 
-Task<ChangeReport> PhaseChanger::try_change(ChangeOrder order, Lacks* lacks) {
+Task<ChangeReport> PhaseChanger::try_change(ChangeOrder order, Lacks* lacks, std::optional<WallMicros> compared_since) {
     ChangeReport report;
     report.migration = order.migration;
     report.dry_run = order.dry_run;
@@ -201,7 +228,7 @@ Task<ChangeReport> PhaseChanger::try_change(ChangeOrder order, Lacks* lacks) {
         }
         if (order.dry_run && needs_repair) announce_repair(report.gates, *latest);
         if (move.to == Phase::target_only) {
-            if (can_verify && all_passed(report.gates) && !is_freshly_compared(migration, entry.at)) {
+            if (can_verify && all_passed(report.gates)) {
                 *lacks = Lacks::verify;
                 co_return report;
             }
@@ -213,6 +240,12 @@ Task<ChangeReport> PhaseChanger::try_change(ChangeOrder order, Lacks* lacks) {
         if (order.dry_run) co_return report;
         if (const auto holds = check_expectation(order.expectation, migration.name, report.situation()); !holds)
             refusal = holds.error();
+        // Up to here the gate says, as in a dry run, whether a comparison is possible.
+        if (move.to == Phase::target_only && (order.force || all_passed(report.gates))) {
+            auto& compared = *std::ranges::find(report.gates, MoveGate::source_compared, &GateResult::gate);
+            if (compared.passed) compared = compared_since_gate(*book_.find(migration.id), compared_since);
+            entry.gates = report.gates;
+        }
         if (!all_passed(report.gates) && !order.force) {
             refusal = Error(Errc::conflict, fmt::format("{} stays in {}: {}", migration.name,
                                                         routing::to_string(move.from), first_closed(report.gates)));

@@ -1,5 +1,8 @@
 #pragma once
 
+#include <map>
+#include <optional>
+
 #include "control/checks/gate_facts.h"
 #include "control/commands/fenced_change.h"
 #include "control/commands/job_commands.h"
@@ -30,11 +33,19 @@ class PhaseChanger {
 
   private:
     enum class Lacks : std::uint8_t { nothing, verify, repair, end_of_job };
+    /// The verify that a change to target_only has started.
+    struct Comparison {
+        JobId job;
+        WallMicros started_at = 0;
+    };
 
+    /// The comparison that the order names, if it still runs or has just ended.
+    std::optional<Comparison> take_comparison(const ChangeOrder& order);
     /// A forced change of a migration whose phase comes from a backup. `switch` may then name any phase.
     Task<ChangeReport> confirm(Migration migration, ChangeOrder order);
     /// With `lacks`, a change that lacks only a job sets it and is not made.
-    Task<ChangeReport> try_change(ChangeOrder order, Lacks* lacks);
+    Task<ChangeReport> try_change(ChangeOrder order, Lacks* lacks,
+                                  std::optional<WallMicros> compared_since = std::nullopt);
 
     const CoordinatorOptions& options_;
     const Surroundings& surroundings_;
@@ -45,6 +56,7 @@ class PhaseChanger {
     GateFacts& facts_;
     JobCommands& jobs_;
     FencedChange& fence_;
+    std::map<routing::ScopeId, Comparison> comparisons_;  ///< that have outlasted their request
     Log log_{"control"};
     metrics::Histogram waits_;
     metrics::Counter changes_done_, changes_refused_, changes_failed_;

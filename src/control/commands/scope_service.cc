@@ -321,6 +321,10 @@ Task<Result<std::set<TableName>>> ScopeService::take_tables(std::vector<std::str
     co_await routes_.publish();
     auto entry = done_entry("schema copy", std::move(by));
     entry.reason = fmt::format("took {} of the target", fmt::join(patterns, ", "));
+    if (!stored) {
+        entry.outcome = "failed";
+        entry.error = stored.error().what;
+    }
     co_await audit_.record(std::move(entry));
     CO_TRY(stored);
     co_return names;

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "base/plural.h"
 #include "base/utf8.h"
 #include "control/jobs/checkpoint_rows.h"
 #include "control/model/refusals.h"
@@ -57,6 +58,17 @@ bool is_complete_result(JobKind kind, const Result<sync::Report>& result) {
     return result && (kind == JobKind::verify || (result.value().unread == 0 && result.value().refused == 0));
 }
 
+/// Why the audit log does not call the job done. It names no key. Empty if the job has done all its work, or was
+/// stopped.
+std::string shortfall_of(const JobRecord& record) {
+    const auto& report = record.report;
+    if (record.state == JobState::failed) return record.error;
+    if (report.unread > 0) return fmt::format("{} could not be read", plural(report.unread, "place"));
+    if (report.refused > 0) return fmt::format("the cluster rejected {}", plural(report.refused, "write"));
+    const auto left = report.differences - std::min(report.differences, report.repaired) + report.unknown_fate;
+    return record.kind == JobKind::verify && left > 0 ? "it left " + plural(left, "difference") : "";
+}
+
 /// Whether the ranges that an interrupted verify found equal still count.
 bool may_resume_verify(const Migration& migration, VerifyExtent extent, WallMicros now) {
     constexpr WallMicros kMaxInterruption = Micros(std::chrono::hours(24)).count();
@@ -104,7 +116,7 @@ std::optional<Event> event_of(const JobRecord& record, const sync::Checkpoint* c
         // Where a cluster could not read something the job is done and the copy is not: another one goes on with it.
         const bool is_whole = is_done && report.unread == 0 && report.refused == 0;
         return event::CopyEnded{is_whole ? CopyState::done : CopyState::failed, report.rows, why_incomplete(record),
-                                report.unknown_fate == 0};
+                                report.unknown_fate == 0, report.quorum_reads > 0};
     }
     if (report.sample < 1) {
         if (report.differences == report.lost_on_primary) return std::nullopt;
@@ -147,6 +159,7 @@ struct Jobs::Running {
     std::uint64_t rows_before = 0;  // of the runs that this one goes on from
     sync::ReadCounts read_before;   // before a restart
     CheckpointRows stored;
+    AuditEntry audit;  // Its id is 0 if this process has not stored it.
     RepairMandate mandate = RepairMandate::keep_newer;
     VerifyExtent extent;
     WallMicros interrupted_at = 0;
@@ -265,9 +278,10 @@ Task<Result<JobView>> Jobs::change_pace(JobId id, PaceChange change) {
 }
 
 Task<Result<JobView>> Jobs::start(Migration migration, JobKind kind, bool repair, PaceChange pace,
-                                  RepairMandate mandate, VerifyExtent extent) {
+                                  RepairMandate mandate, VerifyExtent extent, AuditEntry audit) {
     if (gate_.is_closed()) co_return stopping();
     auto job = std::make_shared<Running>();
+    job->audit = std::move(audit);
     auto& record = job->record;
     record.kind = kind;
     record.repair = repair;
@@ -319,14 +333,26 @@ Task<Result<JobView>> Jobs::start(Migration migration, JobKind kind, bool repair
 Task<Result<JobView>> Jobs::begin(RunningPtr job, std::optional<Event> event) {
     const auto scope = job->record.scope;
     const auto id = std::make_shared<JobId>();
-    const Book::Write write = [id, record = job->record, pace = job->pace->now()](
+    const auto audit_id = std::make_shared<Result<std::uint64_t>>(0);
+    job->audit.at = job->record.started_at;
+    job->audit.outcome = "started";
+    const Book::Write write = [id, audit_id, audit = job->audit, record = job->record, pace = job->pace->now()](
                                   StateStore& store, const Migration& migration) -> Result<routing::Epoch> {
         TRY(*id, store.begin_job(record, migration, pace));
+        auto entry = audit;
+        const bool reads_doubts_only =
+            record.kind == JobKind::verify && record.report.sample == 1 && migration.sync.verifies_doubts_only;
+        entry.reason =
+            fmt::format("job {}{}{}", id->value(), audit.reason, reads_doubts_only ? ", the rows in doubt" : "");
+        // The job is stored, so it runs even without its entry.
+        *audit_id = store.begin_audit(entry);
         return migration.epoch;
     };
     auto storing = event ? book_.apply(scope, *event, write) : book_.store(scope, write);
     AWAIT_OK(std::move(storing));
     if (gate_.is_closed()) co_return stopping();
+    if (!*audit_id) log_.error("cannot write a job to the audit log", {kv("job", *id), kv("error", audit_id->error())});
+    job->audit.id = audit_id->value_or(0);
     job->record.id = *id;
     const JobView view{job->record, {}, job->pace->now()};
     launch(std::move(job), *book_.find(scope));
@@ -334,8 +360,9 @@ Task<Result<JobView>> Jobs::begin(RunningPtr job, std::optional<Event> event) {
 }
 
 Task<Result<JobView>> Jobs::start_cleanup(Migration migration, WallMicros timestamp,
-                                          std::vector<std::string> kept_tables, PaceChange pace) {
+                                          std::vector<std::string> kept_tables, PaceChange pace, AuditEntry audit) {
     auto job = std::make_shared<Running>();
+    job->audit = std::move(audit);
     auto& record = job->record;
     record.kind = JobKind::cleanup;
     record.scope = migration.id;
@@ -602,23 +629,24 @@ Task<void> Jobs::finish(RunningPtr job, Result<sync::Report> result) {
     const auto* migration = book_.find(record.scope);
     if (!migration) co_return;
     const bool good = record.state == JobState::done;
-    // That it began is in the log; without this line nobody would find there why it came to nothing.
-    std::optional<AuditEntry> failure;
-    if (record.state == JobState::failed) {
-        failure.emplace();
-        failure->at = now;
-        failure->migration = migration->name;
-        failure->command = to_string(record.kind);
-        failure->from = migration->phase;
-        failure->reason = fmt::format("job {}", record.id.value());
-        failure->outcome = "failed";
-        failure->error = record.error;
+    auto audit = job->audit;
+    audit.error = shortfall_of(record);
+    audit.outcome = record.state == JobState::cancelled ? "stopped" : audit.error.empty() ? "done" : "failed";
+    // A job that was resumed after a restart gets a second entry. The first one shows as interrupted.
+    if (audit.id == 0) {
+        audit.at = now;
+        audit.migration = migration->name;
+        audit.command = to_string(record.kind);
+        audit.from = migration->phase;
+        audit.reason = fmt::format("job {}", record.id.value());
     }
-    const Book::Write write = [record, failure, cleanup](StateStore& store,
-                                                         const Migration& after) -> Result<routing::Epoch> {
+    const Book::Write write = [record, audit, cleanup](StateStore& store,
+                                                       const Migration& after) -> Result<routing::Epoch> {
         TRY(store.end_job(record, after));
-        if (failure) {
-            TRY(store.begin_audit(*failure));
+        if (audit.id == 0) {
+            TRY(store.begin_audit(audit));
+        } else {
+            TRY(store.end_audit(audit));
         }
         if (!cleanup.empty()) {
             TRY(store.add_portions({}, record, cleanup.obsolete));

@@ -64,12 +64,13 @@ class Jobs {
     /// Called when a running verify has found differences, which makes its shadow unknown.
     void on_differences(std::function<void(routing::ScopeId)> listener) { on_differences_ = std::move(listener); }
 
-    /// The caller has checked that the phase has room for it and that none is running.
-    Task<Result<JobView>> start(Migration migration, JobKind kind, bool repair, PaceChange pace = {},
-                                RepairMandate mandate = RepairMandate::keep_newer, VerifyExtent extent = {});
+    /// The caller has checked that the phase has room for it and that none is running. `audit` is the command's entry,
+    /// whose reason follows the job's number. It is `started` until the job ends.
+    Task<Result<JobView>> start(Migration migration, JobKind kind, bool repair, PaceChange pace, RepairMandate mandate,
+                                VerifyExtent extent, AuditEntry audit);
     /// The caller has checked the same. It goes on from the checkpoint of a cleanup that was stopped.
     Task<Result<JobView>> start_cleanup(Migration migration, WallMicros timestamp, std::vector<std::string> kept_tables,
-                                        PaceChange pace);
+                                        PaceChange pace, AuditEntry audit);
     /// A copy or cleanup that a dead process left running.
     Task<Status> resume(JobRecord record);
     /// Takes effect within a moment, and outlives a restart. Errc::conflict: it does not run.

@@ -11,11 +11,6 @@ namespace penumbra::control {
 
 namespace {
 
-bool is_compared_since_switch(const Migration& migration) {
-    return is_verified(migration) && migration.last_switch &&
-           migration.sync.full_verify->started_at >= migration.last_switch->at;
-}
-
 /// How long a replica may be away without bringing deleted rows back, up to kShortGcGrace. The mode `repair` waits for
 /// every replica.
 Seconds safe_outage(const cql::Table& table) {
@@ -129,33 +124,25 @@ GateResult clients_gate(const SyncRecord& record) {
     return {MoveGate::other_clients, false, first_items(problems)};
 }
 
-bool is_freshly_compared(const Migration& migration, WallMicros now) {
-    if (!is_compared_since_switch(migration)) return false;
-    const auto& verify = *migration.sync.full_verify;
-    // A short verify is cheap to repeat.
-    const Micros took(verify.finished_at - verify.started_at);
-    return took >= Seconds(10) && Micros(now - verify.finished_at) <= took;
+GateResult compared_gate(const Migration& migration, bool source_is_up) {
+    constexpr auto kGate = MoveGate::source_compared;
+    if (!source_is_up)
+        return {kGate, false,
+                "the source is down, so it cannot be compared. It may have rows that the target lacks. Start it, or "
+                "abandon those rows with --force",
+                Remedy::in_detail};
+    if (migration.verify.state == VerifyState::running) return {kGate, false, "a verify is running", Remedy::await_job};
+    if (migration.verify.state == VerifyState::differences)
+        return {kGate, false, fmt::format("the clusters differ; `penumbra verify {}` lists the rows", migration.name)};
+    return {kGate, true, "both clusters are compared before the change"};
 }
 
-GateResult compared_gate(const Migration& migration, bool source_is_up) {
-    const auto result = [](bool passed, std::string detail) {
-        return GateResult{MoveGate::source_compared, passed, std::move(detail)};
-    };
-    if (is_compared_since_switch(migration))
-        return result(
-            true, "the source had no rows that the target lacks at " + to_iso(migration.sync.full_verify->finished_at));
-    if (!source_is_up)
-        return result(false,
-                      "the source is down and was not compared after the switch. It may have rows that bypassed "
-                      "Penumbra; --force abandons them");
-    if (migration.verify.state == VerifyState::running)
-        return result(false, "the comparison is running; repeat the command when it has finished");
-    if (migration.verify.state == VerifyState::differences)
-        return result(
-            false,
-            fmt::format("the clusters differ, so a writer may bypass Penumbra. `penumbra verify {}` lists the rows",
-                        migration.name));
-    return result(true, "both clusters are compared before the change");
+GateResult compared_since_gate(const Migration& migration, std::optional<WallMicros> since) {
+    if (!since || !is_verified(migration) || migration.sync.full_verify->started_at < *since)
+        return {MoveGate::source_compared, false, "no verify has compared the clusters since this command was given",
+                Remedy::in_detail};
+    return {MoveGate::source_compared, true,
+            "the source had no rows that the target lacks at " + to_iso(migration.sync.full_verify->finished_at)};
 }
 
 }  // namespace penumbra::control

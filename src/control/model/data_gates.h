@@ -36,10 +36,10 @@ std::vector<std::string> unexpected_clients(const ClientsOfClusters& clients, co
 /// It is closed while such a client is connected. The doubt that follows closes other gates.
 GateResult clients_gate(const SyncRecord& record);
 
-/// Whether a clean verify started after the switch and is still current. It is current for as long as it took: a
-/// repeat would then prove no more.
-bool is_freshly_compared(const Migration& migration, WallMicros now);
+/// The gate source_compared before the verify of `complete`: whether that verify can open it.
 GateResult compared_gate(const Migration& migration, bool source_is_up);
+/// The same gate for the change itself. `since` is the start of the command's own verify, if it has one.
+GateResult compared_since_gate(const Migration& migration, std::optional<WallMicros> since);
 
 /// The part of clocks_agree that is about cells from the future. A server dates a conditional write by its Paxos
 /// ballot, which follows earlier ballots only on the same cluster. On the new primary such a write would lose against

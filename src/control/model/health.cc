@@ -179,6 +179,7 @@ void Assessment::assess_shadow() {
 
 std::optional<WallMicros> Assessment::verify_time() const {
     const auto& verify = migration_.verify;
+    if (sync_.is_verify_stopped) return std::nullopt;
     const bool is_explained = sync_.doubts.find({Cause::shadow_lost, Cause::in_flight}) != nullptr;
     // A copy that replaces a verify stops it, which is no operator's wish to have none.
     const bool gave_way = verify.was_stopped() && migration_.copy.finished_at >= verify.finished_at;
@@ -307,9 +308,12 @@ void Assessment::report_state() {
         return say(Severity::trouble, fmt::format("values are newer on the {}: the {} may have lost them",
                                                   routing::to_string(shadow_), routing::to_string(primary_)));
     if (health_.has_newer_values && !facts_.job)
-        return say(Severity::trouble,
-                   fmt::format("values are newer on the {}: find their writer first", routing::to_string(shadow_)));
+        return say(Severity::trouble, fmt::format("values are newer on the {}, which may have their only copy",
+                                                  routing::to_string(shadow_)));
     if (migration_.unsafe_failover) return say(Severity::trouble, "a failover may have lost writes");
+    // The first verify fails while a replica is down, and only its error says so.
+    if (sync_.unread_replicas && verify.state == VerifyState::failed && !verify.was_stopped() && !facts_.job)
+        return say(Severity::trouble, failed("verify", verify.error));
     if (health_.sync == SyncState::unknown && !awaits_first_verify())
         return say(Severity::trouble, health_.unknown_reason);
     if (!facts_.overdue_expiry.empty()) return say(Severity::trouble, facts_.overdue_expiry);

@@ -119,6 +119,9 @@ struct SyncRecord {
     /// Only in source_only. Single replicas of the target may keep rows of an earlier attempt, which a quorum misses.
     bool has_uneven_replicas = false;
     std::array<Bypass, 2> bypasses = {};  ///< by Side
+    /// The primary at the start of the shadowing, until a verify has read all its local replicas and left no doubt.
+    std::optional<routing::Side> unread_replicas = std::nullopt;
+    bool is_verify_stopped = false;  ///< by an operator, so Penumbra starts none until the next job
 
     const Bypass& bypass_of(routing::Side side) const { return bypasses[static_cast<std::size_t>(side)]; }
     /// The clusters may differ for a reason that Penumbra resolves by itself.

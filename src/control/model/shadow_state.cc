@@ -110,6 +110,7 @@ class Transition {
 
     void operator()(const event::CopyBegan& job) {
         copy_ = {CopyState::running, job.rows, std::nullopt};
+        sync_.is_verify_stopped = false;
         // The counts of unknown outcomes end with the process or the job that had them.
         if (job.resumes && !sync_.proven_at) doubt(Cause::unknown, "the copy was interrupted");
         doubt_copy_after_crash();
@@ -119,6 +120,9 @@ class Transition {
         if (copy_.state != CopyState::running) return;
         copy_ = {job.state, job.rows, now_, job.error};
         if (!job.is_exact) doubt(Cause::unknown, "a write of the copy had an unknown outcome");
+        if (job.misses_replica)
+            doubt(Cause::unknown,
+                  fmt::format("the copy could not read every replica of the {}", routing::to_string(primary())));
         if (job.state != CopyState::done || !is_shadowed() || !std::exchange(sync_.is_partial, false)) return;
         sync_.is_rebuilt = false;
         if (INJECT("control.trust_every_copy") && !sync_.has_only_copy) sync_.doubts = {};
@@ -128,6 +132,7 @@ class Transition {
     void operator()(const event::VerifyBegan& job) {
         if (job.discards_newer) choose_primary();
         verify_ = {VerifyState::running, 0, 0, job.started_at};
+        sync_.is_verify_stopped = false;
         sync_.verifies_doubts_only = job.skips_proven_rows && may_skip_proven_rows(migration_);
         // The gates go by the oldest comparison, so a resumed verify does not count against later doubts.
         if (!job.resumes)
@@ -171,6 +176,11 @@ class Transition {
             if (!one.precedes_verify && !one.needs_operator) outdate_verify(one.why);
         }
         settle_proof();
+    }
+
+    /// A verify of a proven shadow is not one that Penumbra would repeat.
+    void operator()(const event::VerifyStopped& /*stop*/) {
+        sync_.is_verify_stopped |= verify_.state == VerifyState::running && sync_.is_in_doubt();
     }
 
     void operator()(const event::DifferencesSeen& seen) { doubt(Cause::unexplained, seen.why, seen.rows); }
@@ -319,6 +329,7 @@ class Transition {
         if (routing::primary_of(from) == routing::primary_of(to)) return;
         sync_.switched_at = now_;
         sync_.was_failover = false;
+        sync_.is_verify_stopped = false;
         sync_.divergence = {};
         // No verify goes on in the other direction.
         sync_.doubts.update([is_whole = sync_.proven_at.has_value()](Doubt& one) {
@@ -359,7 +370,8 @@ class Transition {
                  .has_only_copy = sync_.has_only_copy,
                  .is_unconfirmed = sync_.is_unconfirmed,
                  .switched_at = sync_.switched_at,
-                 .was_failover = sync_.was_failover};
+                 .was_failover = sync_.was_failover,
+                 .unread_replicas = primary()};
     }
 
     void end_shadowing() {

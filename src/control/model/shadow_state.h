@@ -66,7 +66,8 @@ struct CopyEnded {
     CopyState state = CopyState::done;
     std::uint64_t rows = 0;
     std::string error = {};
-    bool is_exact = true;  ///< every write had a known outcome
+    bool is_exact = true;         ///< every write had a known outcome
+    bool misses_replica = false;  ///< see sync::Report::quorum_reads
 };
 
 /// Of a verify that is no sample. rows_to_verify() then says what it reads.
@@ -98,6 +99,9 @@ struct VerifyEnded {
     sync::Extent wrong_views = {};  ///< see sync::Report
     std::string view_problem = {};  ///< the same
 };
+
+/// An operator stops the running verify.
+struct VerifyStopped {};
 
 /// A sample has found differences.
 struct DifferencesSeen {
@@ -192,7 +196,7 @@ using Event = std::variant<event::PhaseChanged, event::HoldMeasured, event::Fail
                            event::ClientsListed, event::ShadowRingChanged, event::TableChanged, event::WriterDied,
                            event::JournalLost, event::WritesLost, event::ClusterRestarted, event::ClusterRebuilt,
                            event::StateRestored, event::PhaseConfirmed, event::PurposeChanged, event::FailoverEnded,
-                           event::FailoverWasUnsafe, event::LossAccepted>;
+                           event::FailoverWasUnsafe, event::LossAccepted, event::VerifyStopped>;
 
 /// The only function that changes a migration's phase, its records of jobs, or its SyncRecord.
 void apply(Migration& migration, const Event& event, WallMicros now);

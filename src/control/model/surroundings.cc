@@ -241,6 +241,33 @@ sync::WantedViews wanted_views(const Migration& migration, bool is_shadow_copied
     return views;
 }
 
+/// Whether a read at ALL leaves the replicas of one of the tables as different as they were.
+bool lacks_read_repair(const sync::Pair& pair) {
+    const auto schema = pair.from.schema();
+    const auto is_unrepaired = [](const cql::Table* table) {
+        const auto option = table->options.find("read_repair");
+        return option != table->options.end() && option->second == "'NONE'";
+    };
+    return schema && std::ranges::any_of(sync::tables_in_scope(*schema, pair.scope, pair.tenant_column), is_unrepaired);
+}
+
+/// Jobs read every replica of the cluster with the original rows until a verify has proven the shadow. So does the
+/// verify that lets the source go. Without read repair, a quorum would go on missing the rows that the shadow has got.
+std::optional<sync::EveryReplica> every_replica_of(const MoverOrder& order, const sync::Pair& pair) {
+    const auto& record = order.migration.sync;
+    const bool is_proof = order.kind == JobKind::verify && order.sample == 1;
+    const bool may_complete = is_proof && pair.primary == routing::Side::target && !record.verifies_doubts_only;
+    auto side = record.unread_replicas;
+    if (!side && may_complete) side = routing::Side::source;
+    if (!side && lacks_read_repair(pair)) side = pair.primary;
+    if (!side) return std::nullopt;
+    const bool is_primary = side == pair.primary;
+    auto every = sync::plan_every_replica(is_primary ? pair.from : pair.to, *side, pair.scope, pair.tenant_column);
+    // An operator who has forced a change of the primary has given up the replica that is away.
+    if (every) every->is_required = is_proof && is_primary && record.unread_replicas.has_value();
+    return every;
+}
+
 }  // namespace
 
 std::unique_ptr<Mover> make_sync_mover(const MoverOrder& order, const std::vector<MoverShard>& shards,
@@ -279,6 +306,7 @@ std::unique_ptr<Mover> make_sync_mover(const MoverOrder& order, const std::vecto
     if (is_cleanup) scan.lessor = nullptr;
     const bool is_resumed = !order.checkpoint->tables().empty();
     if (!is_cleanup) note_origin(order, options);
+    if (!is_cleanup) options.every_replica = every_replica_of(order, pair);
     if (options.may_have_copied_primary) scan.lessor = nullptr;  // A member would not know.
     const auto copied = options.evidence.observations->copied_side(id, order.migration.shadow_since.value_or(0));
     switch (order.kind) {

@@ -138,8 +138,9 @@ GateResult result(MoveGate gate, bool passed, std::string detail, Remedy remedy 
 
 GateResult newer_values(MoveGate gate, const Facts& facts) {
     return result(gate, false,
-                  fmt::format("{} differences are left, and --repair keeps values that are newer on the shadow. Find "
-                              "their writer; `penumbra verify --discard-newer` then moves them to the undo log",
+                  fmt::format("{} differences are left, and --repair keeps values that are newer on the shadow. "
+                              "They may be the only copy. To keep them, run `penumbra verify --discard-newer`, which "
+                              "moves them to the undo log, and then `penumbra undo restore`",
                               facts.verify.differences),
                   Remedy::discard_newer);
 }
@@ -269,7 +270,9 @@ GateResult check_verify(const Facts& facts) {
         case VerifyState::running:
             return result(MoveGate::verified, false, "a verify is under way", Remedy::await_job);
         case VerifyState::failed:
-            return result(MoveGate::verified, false, fmt::format("the verify that ended at {} failed", when));
+            return result(MoveGate::verified, false,
+                          fmt::format("the verify that ended at {} failed{}{}", when, verify.error.empty() ? "" : ": ",
+                                      verify.error));
         case VerifyState::differences:
             if (facts.health.has_newer_values) return newer_values(MoveGate::verified, facts);
             if (facts.health.has_repair_failed) return failed_repair(MoveGate::verified, facts);

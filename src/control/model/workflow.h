@@ -56,7 +56,7 @@ enum class MoveGate : std::uint8_t {
     ttls_known,          ///< the new primary has no collection element whose TTL is in doubt
     other_clients,       ///< every client that bypasses the proxy is in `expected-clients`
     reads_mergeable,     ///< no read that applications send will be refused
-    source_compared,     ///< a verify after the switch shows that the source has no rows of its own
+    source_compared,     ///< the verify of `complete` shows that the source has no rows of its own
     in_step,             ///< nothing suggests that the new primary lacks more than the pending writes
     users_ready,         ///< the users that were seen can log in on the new primary, and have their permissions there
     statements_ready,    ///< the new primary prepares the statement shapes that were seen

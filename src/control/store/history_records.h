@@ -25,7 +25,7 @@ struct AuditEntry {
     std::vector<GateResult> gates;
     bool forced = false;
     std::string reason;
-    std::string outcome;  ///< started, done, refused, failed, interrupted
+    std::string outcome;  ///< started, done, refused, failed, stopped, pending, interrupted
     std::string error;
     std::optional<std::uint64_t> epoch;
     std::optional<Nanos> wait;

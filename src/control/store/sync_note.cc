@@ -114,6 +114,8 @@ json::object encode_record(const Migration& migration) {
             note[bypass_member(side)] =
                 json::object{{"connected", bypass.is_connected}, {"clients", std::move(clients)}};
     }
+    if (record.unread_replicas) note["unread_replicas"] = routing::to_string(*record.unread_replicas);
+    if (record.is_verify_stopped) note["verify_stopped"] = true;
     if (const auto& found = record.divergence; found.total() > 0)
         note["divergence"] = json::array{found.only_on_shadow, found.only_on_primary, found.changed};
     if (const auto& unsafe = migration.unsafe_failover)
@@ -163,6 +165,9 @@ void decode_record(const json::value& in, SyncRecord& record) {
     record.is_unconfirmed = in.at("unconfirmed").as_bool();
     record.is_rebuilt = in.at("rebuilt").as_bool();
     record.has_uneven_replicas = in.at("uneven_replicas").as_bool();
+    if (const auto side = etcd::text(in, "unread_replicas"); !side.empty())
+        record.unread_replicas = side == "target" ? routing::Side::target : routing::Side::source;
+    record.is_verify_stopped = etcd::flag(in, "verify_stopped");
     record.has_newer_values = in.at("newer_values").as_bool();
     record.repair_has_run = in.at("repaired").as_bool();
     for (const auto side : routing::kSides) {

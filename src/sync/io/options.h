@@ -16,6 +16,7 @@
 #include "sync/evidence/evidence.h"
 #include "sync/guard/guarded_session.h"
 #include "sync/io/all_replicas.h"
+#include "sync/io/every_replica.h"
 #include "sync/locks/live_traffic.h"
 #include "sync/locks/range_lock.h"
 #include "sync/pending/owed_lists.h"
@@ -126,6 +127,7 @@ struct WorkOptions {
     bool needs_shadow_replicas = false;
     AllReplicas* all_replicas = nullptr;      ///< with it reads of the primary are at ALL where they can be
     AllReplicas* counted_replicas = nullptr;  ///< told when counters are read without a replica
+    std::optional<EveryReplica> every_replica = std::nullopt;
     Evidence evidence;
     /// Set for a verify. A value that only the shadow has is newer if it was written from this time on.
     std::optional<std::int64_t> newer_since;

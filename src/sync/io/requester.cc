@@ -19,6 +19,11 @@ constexpr std::int32_t kExpiredHold = 1;
 constexpr Nanos kLongestPause = Seconds(5);
 /// For the smallest question there is.
 constexpr Nanos kProbe = Seconds(2);
+/// A job that requires every replica waits this long for one. Its checkpoint covers a longer absence.
+constexpr Nanos kReplicaPatience = Seconds(30);
+constexpr Nanos kReplicaRetry = Seconds(1);
+/// After a replica has not responded, the job does not ask it for this long.
+constexpr Nanos kReplicaPause = Seconds(10);
 
 bool is_server_error(const Error& error, std::initializer_list<cql::ErrorCode> codes) {
     return error.code == Errc::server &&
@@ -292,6 +297,59 @@ Task<std::optional<Result<cql::Rows>>> Requester::read_at_all(const std::string*
     co_return std::nullopt;
 }
 
+Task<Result<cql::Rows>> Requester::ask_every_replica(const Write* query, cluster::QueryOptions options) {
+    if (stop_.requested()) co_return fail(Errc::cancelled, "stopped");
+    options.consistency = cql::Consistency::all;
+    options.by = Deadline::in(Shard::here().clock(), options_.request_timeout);
+    auto rows = co_await session_.select(query->text, query->values, options);
+    if (!rows && options_.every_replica->are_three && rules_out_all(rows.error())) {
+        options.consistency = cql::Consistency::three;
+        rows = co_await session_.select(query->text, query->values, options);
+    }
+    if (rows) ++answered_;
+    co_return rows;
+}
+
+Task<Result<cql::Rows>> Requester::read_every_replica(Write query, cluster::QueryOptions options, TooMuch too_much) {
+    const auto& every = *options_.every_replica;
+    const auto is_away = [&every] { return Shard::here().now() < every.away_until->load(); };
+    // The caller asks for a smaller page if a replica fails at this one.
+    const auto is_final = [too_much](const Result<cql::Rows>& read) {
+        return read || read.error().code == Errc::cancelled ||
+               (too_much == TooMuch::tell && replicas_fail(read.error()));
+    };
+    Result<cql::Rows> of_all = fail(Errc::unavailable, "it has not responded to the last reads");
+    if (!is_away()) of_all = co_await ask_every_replica(&query, options);
+    if (is_final(of_all)) co_return of_all;
+    // This read waits out an outage of the cluster, and meets every error that is not about one replica.
+    auto of_quorum = co_await attempt(query, options, too_much);
+    if (!of_quorum) co_return of_quorum;
+
+    // Clients wait under a hold. The scan has read those rows from every replica before.
+    const bool must_wait = every.is_required && !options_.under_hold;
+    const auto give_up = Deadline::in(Shard::here().clock(), kReplicaPatience);
+    WaitNote::Wait wait(options_.note);
+    while (!is_away()) {
+        of_all = co_await ask_every_replica(&query, options);
+        if (is_final(of_all)) co_return of_all;
+        if (!must_wait || classify(of_all.error()) != Failure::passing || give_up.passed(Shard::here().now())) {
+            every.away_until->store(Shard::here().now() + kReplicaPause);
+            break;
+        }
+        wait.say(
+            fmt::format("a replica of the {} does not respond: {}", routing::to_string(side_), of_all.error().what));
+        co_await sleep(kReplicaRetry, &stop_);
+    }
+    if (must_wait)
+        co_return fail(Errc::conflict,
+                       fmt::format("not every replica of the {} can be read ({}), and one may have rows that the "
+                                   "others lack. The first verify reads at ALL. Start or replace each node that is "
+                                   "down, also in other data centres; the verify then resumes",
+                                   routing::to_string(side_), of_all.error().what));
+    ++report_.quorum_reads;
+    co_return of_quorum;
+}
+
 Task<Result<cql::Rows>> Requester::read(std::string text, std::vector<cql::Cell> values, Bytes paging_state,
                                         std::int32_t page_size, std::optional<cql::Consistency> consistency,
                                         TooMuch too_much) {
@@ -304,7 +362,10 @@ Task<Result<cql::Rows>> Requester::read(std::string text, std::vector<cql::Cell>
     }
     options.consistency = consistency.value_or(default_read_level(session_, options_));
     Write query{std::move(text), std::move(values), {}};
-    auto rows = co_await attempt(std::move(query), std::move(options), too_much);
+    const bool reads_every_replica = !consistency && options_.every_replica && options_.every_replica->side == side_;
+    auto reading = reads_every_replica ? read_every_replica(std::move(query), std::move(options), too_much)
+                                       : attempt(std::move(query), std::move(options), too_much);
+    auto rows = co_await std::move(reading);
     co_return received(std::move(rows));
 }
 

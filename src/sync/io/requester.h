@@ -127,6 +127,10 @@ class Requester {
     /// Nothing: no run wants it, or not every replica answers.
     Task<std::optional<Result<cql::Rows>>> read_at_all(const std::string* text, const std::vector<cql::Cell>* values,
                                                        cluster::QueryOptions options);
+    /// attempt() for the cluster of WorkOptions::every_replica.
+    Task<Result<cql::Rows>> read_every_replica(Write query, cluster::QueryOptions options, TooMuch too_much);
+    /// One attempt of that read.
+    Task<Result<cql::Rows>> ask_every_replica(const Write* query, cluster::QueryOptions options);
     /// Whether a node answers the smallest question there is.
     Task<bool> answers();
     /// Charges the budgets, and fails a read that outlasted its hold.

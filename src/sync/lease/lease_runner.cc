@@ -271,6 +271,7 @@ Task<Lessor::Result> LeaseRunner::run_here(LeasePtr lease) {
     options.write_bytes = worker.write_bytes;
     options.note = &lease->note;
     options.evidence = lease->evidence;
+    options.every_replica = job.every_replica;
     Work work(std::move(pair), std::move(options), lease->stop);
     Split split{std::move(shape).value(), leased.range, leased.partitions, leased.last_rows};
     split.method = leased.method;
@@ -290,7 +291,8 @@ Task<Lessor::Result> LeaseRunner::run_here(LeasePtr lease) {
     if (left.size() > kMaxLeftPartitions) co_return Lessor::Result{State::too_many_left};
     if (!handled) co_return failed(handled.error());
     // The leader tries again, and names what a cluster refuses or cannot read.
-    if (!run.unread.empty() || !work.report.is_clean()) co_return Lessor::Result{State::too_many_left};
+    if (!run.unread.empty() || !work.report.is_clean() || work.report.quorum_reads > 0)
+        co_return Lessor::Result{State::too_many_left};
     co_return Lessor::Result{
         State::done, std::move(work.report), {left.begin(), left.end()}, work.from.page_rows(name)};
 }

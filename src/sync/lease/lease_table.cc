@@ -30,7 +30,8 @@ LeasedJob job_of(std::uint64_t id, const Lessor::Request& request) {
             pair.tenant_column.text(),
             pair.primary,
             pair.unknown_timestamp,
-            request.work->options.evidence.probes_ttls};
+            request.work->options.evidence.probes_ttls,
+            request.work->options.every_replica};
 }
 
 LeasedSplit split_of(std::uint64_t job, const Lessor::Request& request) {

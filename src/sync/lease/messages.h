@@ -21,6 +21,7 @@ struct LeasedJob {
     routing::Side primary = routing::Side::source;
     std::int64_t unknown_timestamp = 0;
     bool probes_ttls = false;
+    std::optional<EveryReplica> every_replica = std::nullopt;
 };
 
 struct LeasedSplit {

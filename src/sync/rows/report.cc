@@ -51,6 +51,7 @@ void Report::add(Report other) {
     uncopied_guesses += other.uncopied_guesses;
     future_cells += other.future_cells;
     ignored_until = std::max(ignored_until, other.ignored_until);
+    quorum_reads += other.quorum_reads;
     retries += other.retries;
     foreign_bytes += other.foreign_bytes;
     filters_refused += other.filters_refused;

@@ -91,6 +91,7 @@ struct Report {
     std::uint64_t future_cells = 0;      ///< of the primary: see note_future_cells()
     std::int64_t ignored_until = 0;      ///< see DiffLimits
     bool skips_shadow_table = false;     ///< a verify did not compare a table that only the shadow has
+    std::uint64_t quorum_reads = 0;      ///< reads that left a replica out: see EveryReplica; not stored
     std::uint64_t retries = 0;
     std::uint64_t foreign_bytes = 0;                            ///< of rows that were read and belong to other tenants
     std::uint64_t filters_refused = 0;                          ///< see RowStream::Filter

@@ -61,8 +61,8 @@ Status Scan::add_table(ShapePtr shape) {
     if (!can_filter(work_.pair.from, *scan.shape())) scan.rule_out(ReadMethod::filter);
     const bool shares_keys = reads_at_usual_level(work_.options);
     auto& table = tables_.emplace_back();
-    table.subscription = std::make_shared<Scanner::Subscription>(
-        Scanner::Subscription{std::move(scan), work_.pair.primary, reads_, changed_, shares_keys});
+    table.subscription = std::make_shared<Scanner::Subscription>(Scanner::Subscription{
+        std::move(scan), work_.pair.primary, reads_, changed_, shares_keys, work_.options.every_replica});
     options_.scanner->subscribe(table.subscription);
     return ok();
 }

@@ -21,6 +21,13 @@ bool may_read_rows(const Error& error, const Work& work) {
     return work.is_job() || replicas_fail(error) || is_late(error) || classify(error) != Failure::passing;
 }
 
+/// Whether the keys that `lister` reads come from the replicas that `other` asks for.
+bool lists_replicas_of(const Scanner::Subscription& lister, const Scanner::Subscription& other) {
+    const auto& given = lister.every_replica;
+    const auto& wanted = other.every_replica;
+    return !wanted || (given && given->side == wanted->side && (given->is_required || !wanted->is_required));
+}
+
 }  // namespace
 
 void Scanner::subscribe(const SubscriptionPtr& subscription) {
@@ -56,7 +63,7 @@ Task<Status> Scanner::share_keys(Work* work, SubscriptionPtr own) {
     for (const auto& other : subscribers) {
         const bool is_alike = own->shares_keys && other->shares_keys && shape->selects_partitions() &&
                               other->primary == own->primary && other->reads == own->reads &&
-                              other->table.shape()->table().id == shape->table().id;
+                              lists_replicas_of(*own, *other) && other->table.shape()->table().id == shape->table().id;
         if (other == own || (is_alike && other->table.wants_keys(*range, room)))
             claims.push_back({other, other->table.claim(*range)});
     }

@@ -28,6 +28,7 @@ class Scanner {
         Reads reads = Reads::primary;
         std::shared_ptr<Notifier> changed;  ///< wakes the scan
         bool shares_keys = true;            ///< false for a scan at a consistency of its own
+        std::optional<EveryReplica> every_replica = std::nullopt;
         ListingLoads loads = {};
     };
     using SubscriptionPtr = std::shared_ptr<Subscription>;

@@ -1,11 +1,15 @@
 #include "upgrade/state/old_migrations.h"
 
+#include <algorithm>
 #include <map>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include <fmt/format.h>
 
+#include "control/model/shadow_state.h"
+#include "control/store/ownership_rows.h"
 #include "control/store/record_rows.h"
 #include "control/store/row_json.h"
 #include "control/store/sync_note.h"
@@ -47,6 +51,30 @@ Result<control::Migration> read_migration(const Rows& rows, const std::string& i
     return std::move(migration);
 }
 
+/// The source's keyspaces in which a quorum leaves out a replica, by the counts that release 0.1.0 has stored.
+std::vector<std::string> keyspaces_beyond_quorum(const Rows& rows) {
+    std::vector<std::string> keyspaces;
+    const auto see = [&keyspaces](boost::json::value& service) {
+        const auto is_beyond = [](const auto& count) { return count.value().as_int64() > 2; };
+        for (const auto& keyspace : service.at("replicas").at(0).as_object()) {
+            if (std::ranges::any_of(keyspace.value().as_object(), is_beyond)) keyspaces.emplace_back(keyspace.key());
+        }
+    };
+    if (const auto note = control::read_note(rows, control::kServiceNote)) edited_json(*note, see);
+    return keyspaces;
+}
+
+/// Earlier releases copied and verified at a quorum, so a replica of the source may have rows that the target lacks.
+void doubt_quorum_reads(control::Migration& migration, const std::vector<std::string>& keyspaces) {
+    auto& sync = migration.sync;
+    if (!routing::is_shadowed(migration.phase) || routing::primary_of(migration.phase) != routing::Side::source) return;
+    const auto is_reached = [&migration](const std::string& name) { return migration.scope.reaches_keyspace(name); };
+    if (sync.unread_replicas || std::ranges::none_of(keyspaces, is_reached)) return;
+    sync.unread_replicas = routing::Side::source;
+    control::apply(migration, control::event::WritesLost{"an earlier release has read only a quorum of the source"},
+                   migration.verify.finished_at.value_or(migration.shadow_since.value_or(0)));
+}
+
 /// The first releases stored the reason of a failure with the job alone.
 void add_reason(RowEditor& editor, const LastJobs& jobs, routing::ScopeId id, const std::string& kind) {
     const auto key = fmt::format("notes/{}_error:{}", kind, id.value());
@@ -58,11 +86,13 @@ void add_reason(RowEditor& editor, const LastJobs& jobs, routing::ScopeId id, co
 
 void upgrade_migrations(RowEditor& editor) {
     const auto jobs = last_jobs(editor.rows());
+    const auto keyspaces = keyspaces_beyond_quorum(editor.rows());
     for (const auto& [key, text] : control::rows_with_prefix(editor.rows(), control::kMigrationRows)) {
         const auto id = key.substr(control::kMigrationRows.size());
-        const auto read = read_migration(editor.rows(), id);
+        auto read = read_migration(editor.rows(), id);
         if (!read) continue;
-        const auto& migration = read.value();
+        auto& migration = read.value();
+        doubt_quorum_reads(migration, keyspaces);
         if (migration.copy.state == control::CopyState::failed) add_reason(editor, jobs, migration.id, "copy");
         if (migration.verify.state == control::VerifyState::failed) add_reason(editor, jobs, migration.id, "verify");
         editor.apply(control::note_change("notes/verify_outdated:" + id, migration.verify.outdated));

@@ -4,7 +4,7 @@ import createClient from "openapi-fetch";
 
 import type { paths } from "./schema.js";
 import type {
-  ChangeOptions, Expectation, FailoverRequest, OverviewQuery, Pace, Phase, Problem, RolloutRequest, ScopeRequest, VerifyOptions,
+  Change, ChangeOptions, Expectation, FailoverRequest, OverviewQuery, Pace, Phase, Problem, RolloutRequest, ScopeRequest, VerifyOptions,
 } from "./types.js";
 
 /** A follower waits up to 8 s for a leader before it refuses a request. */
@@ -47,6 +47,23 @@ export type ChangeCommand = { verb: "switch"; to: Phase } | { verb: "reverse" | 
 const named = (migration: string) => ({ params: { path: { migration } } });
 const firstOf = (migration: string) => ({ params: { path: { migration }, query: { limit: 50 } } });
 
+const COMPARISON_POLL_MS = 1000;
+const job = (id: number) => bodyOf(GET("/v1/jobs/{job}", { params: { path: { job: id } } }));
+
+/** The verify before target_only may outlast the request. The change is then sent again when that verify has ended. */
+async function change(name: string, command: ChangeCommand, body: ChangeOptions & { comparison?: number }): Promise<Change> {
+  try {
+    return await (command.verb === "switch"
+      ? bodyOf(POST("/v1/migrations/{migration}/switch", { ...named(name), body: { ...body, to: command.to } }))
+      : bodyOf(POST(`/v1/migrations/{migration}/${command.verb}`, { ...named(name), body })));
+  } catch (thrown) {
+    const comparison = thrown instanceof ApiError ? thrown.problem.comparison : undefined;
+    if (comparison === undefined || comparison === body.comparison) throw thrown;
+    while ((await job(comparison)).state === "running") await new Promise((resolve) => setTimeout(resolve, COMPARISON_POLL_MS));
+    return change(name, command, { ...body, comparison });
+  }
+}
+
 export const api = {
   overview: (query: OverviewQuery) =>
     bodyOf(GET("/v1/overview", { params: { query }, signal: AbortSignal.timeout(OVERVIEW_TIMEOUT_MS) })),
@@ -59,14 +76,12 @@ export const api = {
   edit: (name: string, body: ScopeRequest) => bodyOf(POST("/v1/migrations/{migration}/edit", { ...named(name), body })),
   remove: (name: string) => bodyOf(DELETE("/v1/migrations/{migration}", named(name))),
   audit: (name: string) => bodyOf(GET("/v1/migrations/{migration}/audit", firstOf(name))),
-  change: (name: string, command: ChangeCommand, body: ChangeOptions) => command.verb === "switch"
-    ? bodyOf(POST("/v1/migrations/{migration}/switch", { ...named(name), body: { ...body, to: command.to } }))
-    : bodyOf(POST(`/v1/migrations/{migration}/${command.verb}`, { ...named(name), body })),
+  change,
 
   copy: (name: string) => bodyOf(POST("/v1/migrations/{migration}/copy", { ...named(name), body: {} })),
   verify: (name: string, body: VerifyOptions = {}) => bodyOf(POST("/v1/migrations/{migration}/verify", { ...named(name), body })),
   jobsOf: (migration: string) => bodyOf(GET("/v1/jobs", { params: { query: { migration, limit: 1 } } })),
-  job: (job: number) => bodyOf(GET("/v1/jobs/{job}", { params: { path: { job } } })),
+  job,
   commandJob: (job: number, verb: "pause" | "resume" | "stop") => bodyOf(POST(`/v1/jobs/{job}/${verb}`, { params: { path: { job } } })),
   pace: (job: number, body: Pace) => bodyOf(POST("/v1/jobs/{job}/pace", { params: { path: { job } }, body })),
 

@@ -7,8 +7,8 @@ import { ago, count, plural } from "../lib/text.js";
 import { CommandButton, DialogButton, Section, Table } from "./basics.js";
 import { Decision } from "./decision.js";
 
-const reported = (verb: string) => ({ done, failed }: RejectedReport): string =>
-  `${verb} ${plural(done.length, "write")}.${failed[0] ? ` ${plural(failed.length, "write")} failed: ${failed[0].error}` : ""}`;
+const reported = (verb: string) => ({ done, pending }: RejectedReport): string =>
+  `${verb} ${plural(done.length, "write")}.${pending.length > 0 ? ` Still pending: ${plural(pending.length, "write")}.` : ""}`;
 
 export function RejectedSection({ name, total, entries, isMain }: { name: string; total: number; entries: Rejected[]; isMain: boolean }) {
   if (total === 0) return null;
