@@ -6,7 +6,6 @@
 #include <fmt/format.h>
 
 #include "base/host_name.h"
-#include "control/checks/first_look.h"
 #include "control/model/object_owners.h"
 #include "member/abandoned_write_call.h"
 #include "member/calls.h"
@@ -108,8 +107,6 @@ Task<Status> FleetNode::join(Services services, journal::Journal* records, Build
     if (context.options.ring->lists_us_first() && !is_worker) first = member::first_record(state(), self_);
     AWAIT_OK(store_.require_record(first));
 
-    if (!is_worker) co_await take_first_look();
-
     member::MemberProcess process;
     process.follow = [this](std::shared_ptr<const fleet::Record> record) { return follow(std::move(record)); };
     process.pending = [this] { return pending(); };
@@ -144,18 +141,6 @@ void FleetNode::connect_shares() {
     context.want_share = [this, &control = Shard::here()](routing::ScopeId id) {
         control.post([this, id] { holder_->want(id); });
     };
-}
-
-Task<void> FleetNode::take_first_look() {
-    if (state().default_phase || !state().migrations.empty() || with_->settings.force() ||
-        with_->default_phase() != routing::Phase::source_only)
-        co_return;
-    const auto source = with_->context.cluster(routing::Side::source).session();
-    const auto target = with_->context.cluster(routing::Side::target).session();
-    control::FirstLook look({source.get(), target.get()}, with_->tenant_columns());
-    before_leader_.first_look = control::ServiceRecord::Look::due;
-    auto looking = look.advance(Deadline::in(Shard::here().clock(), control::FirstLook::kAtStart));
-    before_leader_.unconfirmed = co_await std::move(looking);
 }
 
 Task<Result<std::string>> FleetNode::answer(fleet::MemberId from, Bytes call) {
@@ -309,8 +294,9 @@ routing::Closures FleetNode::closures() const {
     const auto columns = tenant_columns_.value_or(with_->tenant_columns());
     auto closed = control::disputed_tables(state().tables, schemas(), columns, stored);
     std::ranges::move(undecided_tables(), std::back_inserter(closed));
-    const bool is_state_empty = !state().default_phase && !before_leader_.unconfirmed.empty();
-    return control::closures_of(is_state_empty ? before_leader_ : state().service, std::move(closed), stored);
+    auto all = control::closures_of(state().service, std::move(closed), stored);
+    with_->record->add_closures(all);
+    return all;
 }
 
 routing::OwnershipPtr FleetNode::ownership() const {

@@ -71,8 +71,6 @@ class FleetNode {
     Task<void> run();
     Task<void> watch_leader();
     Task<bool> must_stop_workflow();
-    /// A follower serves clients before the first leader has stored its own findings.
-    Task<void> take_first_look();
     Task<void> begin_to_lead();
     Task<Status> start_workflow();
     Task<void> stop_commands();
@@ -112,7 +110,6 @@ class FleetNode {
     std::set<control::TableName> earlier_tables_;  ///< they existed before `migrations_` was read
     bool has_undecided_tables_ = false;
     std::vector<routing::TablePattern> foreign_;  ///< left out of `migrations_`
-    control::ServiceRecord before_leader_;        ///< in place of that of an empty state
 
     std::unique_ptr<Workflow> workflow_;
     std::unique_ptr<member::JournalReceiver> receiver_;

@@ -24,6 +24,7 @@
 #include "app/settings/login_map.h"
 #include "app/settings/weaker_links.h"
 #include "base/capacities.h"
+#include "base/host_name.h"
 #include "base/inject.h"
 #include "cql/ddl/datacenter_names.h"
 #include "member/founding.h"
@@ -394,6 +395,7 @@ Task<Status> Server::start_routing() {
                       evidence_,     *failover_records_,
                       default_phase_};
     services.write_keeper = write_keeper_.get();
+    services.record = record_.get();
     for (const auto& shard : background_) services.background.push_back(shard.get());
     if (fleet_) return fleet_->join(std::move(services), failover_records_.get(), build_);
     workflow_ = std::make_unique<Workflow>(std::move(services), std::move(*store_), nullptr);
@@ -427,6 +429,7 @@ Task<Status> Server::start_workers() {
     CO_TRY(context_->options.listen, listen_address(settings_));
     AWAIT_VALUE(context_->options.ring, look_up_ring());
     choose_names(context_->options);
+    context_->options.record_keyspace = settings_.record_keyspace();
     context_->options.refuses_clients = settings_.worker();
     context_->options.request_timeout = settings_.request_timeout();
     context_->options.schema_timeout = settings_.schema_timeout();
@@ -511,7 +514,9 @@ Task<Status> Server::start_workers() {
     // The replay begins with the routes, and a wrong clock would shorten its TTLs.
     co_await clocks_->set_own_clock();
     // The routes are known before anybody is served: a request under no epoch would be sent where it must not go.
+    AWAIT_OK(start_record_watch());
     AWAIT_OK(start_routing());
+    record_->on_closures([this] { return schema_loaded(); });
     // Once before anybody is served: the first timestamp must not lie behind either.
     co_await clocks_->lead_on();
     clocks_->start();
@@ -530,6 +535,35 @@ Task<Status> Server::start_workers() {
     if (!fleet_) co_return co_await workflow_->start_upkeep();
     // What was loaded since the first router was made told nobody, and a table unknown to routing is not shadowed.
     co_await schema_loaded();
+    co_return ok();
+}
+
+Task<Status> Server::start_record_watch() {
+    const auto& ring = *context_->options.ring;
+    CO_TRY(auto columns, routing::TenantColumns::make(settings_.tenant_column(), settings_.tenant_rules()));
+    control::RecordWatch::Options watching{.clusters = {source_.get(), target_.get()},
+                                           .keyspace = settings_.record_keyspace(),
+                                           .default_phase = default_phase_,
+                                           .columns = std::move(columns),
+                                           .is_fleet = fleet_ != nullptr,
+                                           .is_forced = settings_.force(),
+                                           .data_plane = settings_.worker() ? nullptr : proxy_.get()};
+    watching.self.place = fmt::format("{} on {}", to_string(ring.self().address), host_name());
+    watching.self.host = ring.self().address.host();
+    for (const auto& node : ring.nodes()) watching.self.addresses.push_back(to_string(node.address));
+    if (fleet_) {
+        watching.stored = [this] {
+            const auto& state = fleet_->state();
+            // A state of an earlier release gets its id from the next leader.
+            const bool lacks_id = state.service.identity.id.empty() && state.default_phase;
+            return lacks_id ? std::nullopt : std::optional(state.service.identity);
+        };
+    } else {
+        CO_TRY(const auto service, store_->service());
+        watching.stored = [identity = service.identity] { return std::optional(identity); };
+    }
+    record_ = std::make_unique<control::RecordWatch>(std::move(watching));
+    co_await record_->start();
     co_return ok();
 }
 
@@ -676,12 +710,15 @@ Task<void> Server::stop() {
         if (cluster) cluster->on_schema({});
         if (cluster) cluster->on_schema_event({});
     }
+    if (record_) record_->on_closures({});
     if (workflow_) co_await workflow_->stop();
+    if (record_) co_await record_->stop();
     if (fleet_) co_await fleet_->stop();
     if (write_keeper_) co_await write_keeper_->stop();
     clocks_.reset();
     workflow_.reset();
     admin_.reset();
+    record_.reset();
     source_view_.reset();
     target_view_.reset();
     if (source_) {

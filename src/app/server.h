@@ -76,6 +76,7 @@ class Server {
     Result<bool> can_start_with_either();
     void make_roles();
     void make_clock_watch();
+    Task<Status> start_record_watch();
 
     Task<Status> start_workers();
     Task<Result<proxy::ProxyRingPtr>> look_up_ring();
@@ -159,6 +160,7 @@ class Server {
     std::unique_ptr<proxy::Proxy> proxy_;
     std::unique_ptr<proxy::LoginWatch> login_watch_;
     std::unique_ptr<proxy::PeerWatch> peers_;
+    std::unique_ptr<control::RecordWatch> record_;
     std::unique_ptr<Workflow> workflow_;  ///< of a single process
     std::unique_ptr<control::ClockWatch> clocks_;
     std::unique_ptr<ClockMark> clock_mark_;

@@ -178,6 +178,7 @@ Task<Status> Workflow::start() {
     surroundings.make_mover = std::bind_front(&Workflow::make_mover, this);
     surroundings.owed_schema = std::bind_front(&Workflow::schema_problems, this);
     surroundings.others = fleet_;
+    surroundings.record = with_.record;
     surroundings.evidence = evidence_;
     surroundings.promote = [this](routing::ScopeId scope, routing::Side primary, std::function<bool()> is_wanted) {
         return run_on<Result<sync::Promotion>>(*with_.background[0],

@@ -43,6 +43,7 @@ struct Services {
     journal::Journal& records;  ///< see sync::ReplayContext
     routing::Phase phase;       ///< of everything outside migrations
     WriteKeeper* write_keeper = nullptr;
+    control::RecordWatch* record = nullptr;
 
     /// The server has checked the settings.
     routing::TenantColumns tenant_columns() const {

@@ -16,6 +16,10 @@ Cluster::Cluster(ClusterOptions options, Shard& control, std::vector<Shard*> sha
     options_.pool.resolver = &resolver_;
     newest_version_ = options_.remembered.newest_version;
     authenticator_ = options_.remembered.authenticator;
+    detector_.on_down([this] {
+        begin_outage();
+        if (on_down_) on_down_();
+    });
 }
 
 Cluster::~Cluster() = default;
@@ -90,6 +94,42 @@ void Cluster::set_password(const std::string& password) {
 std::unique_ptr<Session> Cluster::session(LoginPtr login) {
     auto& mine = here();
     return make_pool_session(*this, *mine.pool, mine.statements, std::move(login));
+}
+
+std::unique_ptr<Session> Cluster::record_session() {
+    auto& mine = here();
+    return make_pool_session(*this, *mine.pool, mine.statements, nullptr, true);
+}
+
+void Cluster::guard_returns() {
+    guards_returns_ = true;
+    if (topology() && !is_connected()) begin_outage();
+}
+
+void Cluster::begin_outage() {
+    ++outages_;
+    if (guards_returns_) is_unread_ = true;
+}
+
+void Cluster::admit(std::uint64_t outage) {
+    if (outage == outages_ && has_responding_node() && is_unread_.exchange(false)) changed().notify();
+}
+
+void Cluster::shut_out() {
+    options_.pool.link->shut_out();
+    begin_outage();
+    changed().notify();
+}
+
+Error Cluster::why_down() const {
+    if (options_.pool.link->is_shut_out()) return {Errc::unavailable, kShutOut};
+    return {Errc::unavailable, "the " + name() + " cluster is down: no node responds"};
+}
+
+Task<void> Cluster::check(Nanos patience) {
+    const auto by = Deadline::in(control_.clock(), patience);
+    co_await detector_.check(patience);
+    co_await changed().wait_until(by, [this] { return !awaits_record(); });
 }
 
 namespace {
@@ -291,6 +331,8 @@ Task<Status> Cluster::load_topology() {
 }
 
 Task<void> Cluster::publish_topology(TopologyPtr topology) {
+    // It was down at the start.
+    if (!this->topology()) begin_outage();
     {
         const std::lock_guard lock(mutex_);
         topology_ = topology;

@@ -59,6 +59,18 @@ class Cluster final : Connection::Owner, SchemaTracker::Source {
     /// `login`: null for the configured user.
     std::unique_ptr<Session> session(LoginPtr login = {});
 
+    /// The only session that works while awaits_record(). Control shard.
+    std::unique_ptr<Session> record_session();
+
+    /// Another state may take over while this process cannot see the cluster. After guard_returns(), the cluster stays
+    /// down after each outage until admit() gets the outages() from before a read of its record. Control shard.
+    void guard_returns();
+    std::uint64_t outages() const { return outages_; }
+    bool awaits_record() const { return is_unread_ && has_responding_node(); }
+    void admit(std::uint64_t outage);
+    /// No request reaches the cluster any more.
+    void shut_out();
+
     /// On the control shard: loads the schema anew and returns when every listener has it.
     Task<Status> refresh_schema() { return schemas_.refresh(); }
 
@@ -89,15 +101,16 @@ class Cluster final : Connection::Owner, SchemaTracker::Source {
     const std::string& why_not_connected() const { return why_not_; }
     /// True if the control connection is up, in any data centre, and a node of the local one answers. Any thread.
     bool is_connected() const { return connected_ && !is_down(); }
-    /// True if nodes are known and none of the local data centre answers. Any thread.
-    bool is_down() const { return detector_.is_down(); }
+    /// True if nodes are known and none of the local data centre answers, or if it awaits_record(). Any thread.
+    bool is_down() const { return detector_.is_down() || is_unread_.load(std::memory_order_relaxed); }
+    bool has_responding_node() const { return !detector_.is_down(); }
     /// Notified when is_connected(), is_down(), the topology or the schema may have changed. Any thread.
     const Notifier& changed() const { return *options_.changed; }
     /// Called on the control shard when is_down() becomes true.
-    void on_down(std::function<void()> listener) { detector_.on_down(std::move(listener)); }
-    Error why_down() const { return {Errc::unavailable, "the " + name() + " cluster is down: no node responds"}; }
+    void on_down(std::function<void()> listener) { on_down_ = std::move(listener); }
+    Error why_down() const;
     /// On the control shard: see FailureDetector::check().
-    Task<void> check(Nanos patience) { return detector_.check(patience); }
+    Task<void> check(Nanos patience);
     /// On the control shard: the cluster that answers at our addresses, if ClusterOptions::accept refuses it.
     const TopologyPtr& stranger() const { return stranger_; }
     /// On the control shard: stops the warnings about a cluster that was switched off on purpose.
@@ -116,7 +129,7 @@ class Cluster final : Connection::Owner, SchemaTracker::Source {
     void on_silent(Connection& connection) override;
     void on_event(const cql::FrameView& frame) override;
 
-    Status check_is_up() const override { return is_down() ? Status(fail(why_down())) : ok(); }
+    Status check_is_up() const override { return has_responding_node() ? ok() : Status(fail(why_down())); }
     Task<Result<SchemaVersions>> read_schema_versions() override { return topology_reader_.read_schema_versions(); }
     Task<Result<SchemaTracker::LoadedSchema>> load_schema() override;
     Task<void> on_schema_loaded(cql::SchemaPtr schema) override;
@@ -133,6 +146,7 @@ class Cluster final : Connection::Owner, SchemaTracker::Source {
     static Task<void> watch_masks(Cluster* self);
     Task<void> publish_topology(TopologyPtr topology);
     PerShard& here();
+    void begin_outage();
 
     ClusterOptions options_;
     Shard& control_;
@@ -146,6 +160,10 @@ class Cluster final : Connection::Owner, SchemaTracker::Source {
                               [this](const Endpoint& node, bool is_up) { on_node(node, is_up); }, *options_.changed};
     TopologyPtr stranger_;
     bool is_retired_ = false;
+    bool guards_returns_ = false;
+    std::uint64_t outages_ = 0;
+    std::atomic<bool> is_unread_{false};
+    std::function<void()> on_down_;
     Dialer dialer_{options_, resolver_, gate_, stop_};
     ControlConnection connection_{options_};
     TopologyReader topology_reader_{options_, connection_, dialer_};

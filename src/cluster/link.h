@@ -10,6 +10,9 @@
 
 namespace penumbra::cluster {
 
+inline constexpr const char* kShutOut =
+    "this Penumbra has stopped, because a newer state routes the clusters; see `penumbra status`";
+
 /// The round trip to one cluster: the quickest answer in the last few seconds. The control shard writes; any thread
 /// reads.
 ///
@@ -37,6 +40,10 @@ class Link {
     void count_node_change() { nodes_changed_.notify(); }
     const Notifier& nodes_changed() const { return nodes_changed_; }
 
+    /// From now on no pool sends a request. Any thread reads it.
+    void shut_out() { is_shut_out_ = true; }
+    bool is_shut_out() const { return is_shut_out_.load(std::memory_order_relaxed); }
+
   private:
     static constexpr Nanos kInterval = Millis(500);
     struct Quickest {
@@ -49,6 +56,7 @@ class Link {
     bool is_slow_ = false;     ///< the last probe
     SteadyTime checked_at_{};  ///< the last quick answer or greeting
     std::atomic<Nanos> round_trip_{Nanos(0)};
+    std::atomic<bool> is_shut_out_{false};
     Notifier nodes_changed_;
 };
 

@@ -441,6 +441,8 @@ Status Pool::submit(Request& request, const KeyedPlacement& placement) {
 }
 
 Status Pool::submit(Request& request, const Placement& placement) {
+    if (options_.link->is_shut_out()) [[unlikely]]
+        return fail(Errc::unavailable, kShutOut);
     auto& group = *placement.group;
     group.last_used_ = Shard::here().now();
     if (!group.open_) {

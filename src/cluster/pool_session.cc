@@ -74,8 +74,12 @@ class StatementRequest final : public Request {
 /// Coroutine access through the pool of the shard that made it.
 class PoolSession final : public Session {
   public:
-    PoolSession(Cluster& cluster, Pool& pool, SessionStatements& statements, LoginPtr login)
-        : cluster_(cluster), pool_(pool), statements_(statements), login_(std::move(login)) {}
+    PoolSession(Cluster& cluster, Pool& pool, SessionStatements& statements, LoginPtr login, bool reads_record)
+        : cluster_(cluster),
+          pool_(pool),
+          statements_(statements),
+          login_(std::move(login)),
+          reads_record_(reads_record) {}
 
     Task<Result<cql::Rows>> execute(std::string text, std::vector<cql::Cell> values, QueryOptions options) override {
         const auto by = bounded(options.by);
@@ -336,7 +340,8 @@ class PoolSession final : public Session {
     /// `request` belongs to the caller's frame, as does what `placement` points to.
     Task<CallRequest::Outcome> sent(Request& request, Pool::Placement placement, OneShot<CallRequest::Outcome> outcome,
                                     Deadline by) {
-        auto submitted = cluster_.is_down() ? Status(fail(cluster_.why_down())) : pool_.submit(request, placement);
+        const bool is_down = reads_record_ ? !cluster_.has_responding_node() : cluster_.is_down();
+        auto submitted = is_down ? Status(fail(cluster_.why_down())) : pool_.submit(request, placement);
         if (!submitted) {
             CallRequest::Outcome refused{fail(std::move(submitted).error()), Applied::no};
             co_return refused;
@@ -426,6 +431,7 @@ class PoolSession final : public Session {
     SessionStatements& statements_;
     TabletFinder tablets_;
     const LoginPtr login_;
+    const bool reads_record_;
     Nanos read_patience_ = kLongestPatience;
     int credits_ = kCreditsPerRepeat;
 };
@@ -446,9 +452,9 @@ void SessionStatement::set(const Endpoint& node, Ids ids) {
     if (ids.id != first.id || ids.result_metadata_id != first.result_metadata_id) others.emplace_back(node, ids);
 }
 
-std::unique_ptr<Session> make_pool_session(Cluster& cluster, Pool& pool, SessionStatements& statements,
-                                           LoginPtr login) {
-    return std::make_unique<PoolSession>(cluster, pool, statements, std::move(login));
+std::unique_ptr<Session> make_pool_session(Cluster& cluster, Pool& pool, SessionStatements& statements, LoginPtr login,
+                                           bool reads_record) {
+    return std::make_unique<PoolSession>(cluster, pool, statements, std::move(login), reads_record);
 }
 
 }  // namespace penumbra::cluster

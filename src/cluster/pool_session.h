@@ -42,6 +42,8 @@ struct SessionStatements {
     BoundedCache<std::string, Ptr> by_key{capacities().background_statements, Capacity::background_statements};
 };
 
-std::unique_ptr<Session> make_pool_session(Cluster& cluster, Pool& pool, SessionStatements& statements, LoginPtr login);
+/// See Cluster::record_session() for `reads_record`.
+std::unique_ptr<Session> make_pool_session(Cluster& cluster, Pool& pool, SessionStatements& statements, LoginPtr login,
+                                           bool reads_record = false);
 
 }  // namespace penumbra::cluster

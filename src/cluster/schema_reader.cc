@@ -7,6 +7,7 @@
 #include <fmt/ranges.h>
 
 #include "cluster/schema_options.h"
+#include "cql/schema/record_table.h"
 
 namespace penumbra::cluster {
 
@@ -162,14 +163,29 @@ Status add_functions(const cql::Rows& rows, bool aggregates, cql::Schema& schema
     return ok();
 }
 
+/// The keyspaces that have nothing but Penumbra's record. The default one is empty for a moment before that.
+Result<std::set<std::string>> record_keyspaces(const cql::Rows& tables, const cql::Rows& types) {
+    std::set<std::string> found{std::string(cql::kDefaultRecordKeyspace)}, used;
+    for (const auto* rows : {&tables, &types}) {
+        for (const auto& row : *rows) {
+            TRY(auto keyspace, row.text("keyspace_name"));
+            (rows == &tables && row.text("table_name") == cql::kRecordTable ? found : used).insert(std::move(keyspace));
+        }
+    }
+    std::erase_if(found, [&used](const std::string& keyspace) { return used.contains(keyspace); });
+    return found;
+}
+
 }  // namespace
 
 Result<cql::SchemaPtr> build_schema(const cql::Rows& keyspaces, const cql::Rows& tables, const cql::Rows& columns,
                                     const cql::Rows& types, const cql::Rows& views, const FurtherSchemaRows& further) {
     auto schema = std::make_shared<cql::Schema>();
     std::set<std::string> with_one_replica;
+    TRY(const auto hidden, record_keyspaces(tables, types));
     for (const auto& row : keyspaces) {
         TRY(auto name, row.text("keyspace_name"));
+        if (hidden.contains(name)) continue;
         if (count_replicas(row) == 1) with_one_replica.insert(name);
         if (const auto durable = row.boolean("durable_writes"); durable && !durable.value())
             schema->edit_keyspace_options(name)["durable_writes"] = "false";
@@ -183,6 +199,7 @@ Result<cql::SchemaPtr> build_schema(const cql::Rows& keyspaces, const cql::Rows&
         cql::Table table;
         TRY(auto keyspace, row.text("keyspace_name"));
         TRY(auto name, row.text("table_name"));
+        if (name == cql::kRecordTable) continue;
         table.keyspace = keyspace;
         table.name = name;
         if (auto ttl = row.int32("default_time_to_live")) table.default_ttl = ttl.value();
@@ -245,7 +262,7 @@ Result<cql::SchemaPtr> build_schema(const cql::Rows& keyspaces, const cql::Rows&
     TRY(add_functions(further.aggregates, true, *schema));
     for (const auto& row : further.scylla_keyspaces) {
         TRY(const auto keyspace, row.text("keyspace_name"));
-        read_scylla_keyspace_options(row, schema->edit_keyspace_options(keyspace));
+        if (!hidden.contains(keyspace)) read_scylla_keyspace_options(row, schema->edit_keyspace_options(keyspace));
     }
     schema->set_features(further.features);
     return schema;

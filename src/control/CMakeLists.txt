@@ -1,6 +1,6 @@
 penumbra_module(control COLD
   USES base runtime storage etcd config metrics cql routing cluster journal sync schema proxy
-  FOLDERS model store monitors jobs roles readiness failover tenants+checks+commands+. rollout
+  FOLDERS model store record monitors jobs roles readiness failover tenants+checks+commands+. rollout
   LIBS fmt::fmt SQLite3::SQLite3 Boost::json OpenSSL::Crypto)
 
 if(PENUMBRA_TESTS)

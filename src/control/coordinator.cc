@@ -40,7 +40,7 @@ Task<Status> Coordinator::start() {
     closer_.see_pending_changes();
     tables_.observe(surroundings_.schemas());
     ownership_.observe();
-    co_await restore_check_.poll();
+    AWAIT_OK(record_.begin(options_.force_reason));
     co_await routes_.publish();
     for (const auto& [id, migration] : book_.all()) state_watch_.see_losses(migration);
     book_.on_proof_change([this](routing::ScopeId scope) { follow_proof(scope); });
@@ -65,6 +65,7 @@ Task<Status> Coordinator::start() {
             {kv("free_bytes", state_watch_.disk().free), kv("journal_bytes", journal),
              kv("quota_bytes", options_.journal_quota)});
     }
+    queue_.gate.spawn(record_.run(&stop_watching_));
     queue_.gate.spawn(follow_state(this));
     queue_.gate.spawn(decide(this));
     queue_.gate.spawn(follow_health(this));
@@ -88,10 +89,9 @@ Task<Status> Coordinator::load() {
     });
     AWAIT_VALUE(auto known, std::move(before_task));
     AWAIT_OK(book_.load_records());
-    const bool is_state_empty = !known.first.phase && known.second.empty();
     auto checked = co_await check_tenant_rules(known.first.tenant_column, &known.second);
     if (checked) checked = co_await source_check_.check_default_phase(known.first.phase, std::move(known.second));
-    if (checked) checked = co_await restore_check_.begin(is_state_empty, &audit_);
+    if (checked) checked = co_await record_.identify();
     CO_TRY(std::move(checked));
     auto begun_task = book_.on_store([phase = options_.default_phase, column = options_.tenant_column.text(),
                                       map = surroundings_.target.status().keyspace_map,
@@ -173,6 +173,7 @@ Task<void> Coordinator::stop() {
     co_await jobs_.stop_all();
     co_await watching.drained();
     co_await queue_.gate.drained();
+    co_await record_.end();
     book_.on_proof_change({});
     surroundings_.whole_shadows->set({});
     state_watch_.see_lost_follow_ups();
@@ -306,7 +307,6 @@ journal::Owed Coordinator::owed(const Migration& migration) const {
 Task<void> Coordinator::on_schema() {
     const auto hold = queue_.gate.try_hold();
     if (!hold) co_return;
-    restore_check_.see_schema();
     tables_.observe(surroundings_.schemas());
     ownership_.observe();
     co_await contests_.poll();
@@ -428,12 +428,9 @@ bool Coordinator::has_open_checks() const {
     const auto awaits_nodes = [this](Side side) {
         return surroundings_.cluster(side).is_up() && !surroundings_.evidence.losses->is_checked(side);
     };
-    const auto is_open = [](const auto& one) {
-        return one.second.sync.failed_over_at || one.second.sync.is_unconfirmed;
-    };
+    const auto is_open = [](const auto& one) { return one.second.sync.failed_over_at.has_value(); };
     const auto& service = book_.service;
-    return book_.needs_flush() || service.first_look != ServiceRecord::Look::over || !service.unconfirmed.empty() ||
-           !service.unready.empty() || !tables_.contested().empty() ||
+    return book_.needs_flush() || !service.unready.empty() || !tables_.contested().empty() ||
            std::ranges::any_of(routing::kSides, awaits_nodes) || std::ranges::any_of(book_.all(), is_open);
 }
 
@@ -450,9 +447,7 @@ Task<void> Coordinator::watch_clusters(Coordinator* self) {
             self->surroundings_.evidence.losses->set_schema(side, self->losses_.seen_schema(side));
         co_await self->state_watch_.see_returned_nodes();
         co_await self->flush();
-        bool has_changed = co_await self->restore_check_.poll();
-        const bool has_new_table = co_await self->contests_.poll();
-        has_changed |= has_new_table;
+        bool has_changed = co_await self->contests_.poll();
         has_changed |= self->state_watch_.end_failovers();
         for (const auto side : routing::kSides) {
             const bool builds_changed = co_await self->closer_.see_builds(side, {}, self->options_.probe_timeout / 4);
@@ -472,7 +467,15 @@ Task<Result<std::vector<Finding>>> Coordinator::preflight() {
     for (const auto side : routing::kSides) {
         if (health_.state_of(side) == ClusterState::retired) retired = side;
     }
-    co_return co_await preflight_.run(retired);
+    const auto gate = co_await record_.closed_gate({}, {Phase::source_only, Phase::shadow_async});
+    auto findings = co_await preflight_.run(retired);
+    auto problems = record_.problems();
+    if (gate && problems.empty() && !retired) problems.push_back(gate->detail);
+    // The tables that another state routes may be of no application behind this proxy.
+    const bool blocks_moves = gate && gate->detail != surroundings_.record->closure_of({});
+    for (auto& problem : problems)
+        findings.push_back({"record", blocks_moves ? Verdict::problem : Verdict::advice, std::move(problem)});
+    co_return findings;
 }
 
 void Coordinator::collect(metrics::MetricWriter& out) const {
@@ -482,6 +485,8 @@ void Coordinator::collect(metrics::MetricWriter& out) const {
     collect_journal(surroundings_.owed, options_.journal_quota, state_watch_.disk(), state_watch_.covers_seconds(),
                     out);
     changer_.collect(out);
+    out.gauge("penumbra_record_problems", "Problems with the clusters' record: a missing grant, or another state.",
+              static_cast<double>(record_.problems().size()));
 }
 
 }  // namespace penumbra::control

@@ -11,7 +11,6 @@
 #include "control/checks/contest_check.h"
 #include "control/checks/preflight.h"
 #include "control/checks/readiness_watch.h"
-#include "control/checks/restore_check.h"
 #include "control/checks/source_check.h"
 #include "control/checks/target_ownership.h"
 #include "control/cluster_lifecycle.h"
@@ -86,6 +85,7 @@ class Coordinator {
     std::optional<JobView> job_of(const Migration& migration) const { return jobs_.at_work(migration.id); }
     const Notifier& job_ended() const { return jobs_.ended(); }
 
+    std::vector<std::string> record_problems() const { return record_.problems(); }
     LossWatch& losses() { return losses_; }
     /// Whether the cluster `read_on` has had all rows of the migration since before `read_at`. Asks its nodes.
     Task<bool> confirm_proof(routing::ScopeId scope, routing::Side read_on, WallMicros read_at);
@@ -218,7 +218,9 @@ class Coordinator {
                       *surroundings_.pending_ddl,
                       options_.tenant_column,
                       surroundings_.sample};
-    RestoreCheck restore_check_{options_, surroundings_, book_};
+    RecordKeeper record_{{book_, surroundings_.record, surroundings_.others, options_.default_phase,
+                          options_.tenant_column, options_.expected_clients, [this] { return routes_.publish(); },
+                          [this](routing::ScopeId id, routing::Phase phase) { return changer_.learn(id, phase); }}};
     RoutePublisher routes_{options_, surroundings_, book_, replay_scopes_, tables_};
     Takeovers takeovers_{book_};
     HealthMonitor health_{book_, jobs_, replay_scopes_, tables_, takeovers_, surroundings_, options_.default_phase};
@@ -232,7 +234,7 @@ class Coordinator {
                        losses_,
                        surroundings_,
                        {[this](routing::Side to, auto scopes) { return close_unbuilt(to, std::move(scopes)); },
-                        [this] { return routes_.publish(); }},
+                        [this] { return routes_.publish(); }, record_},
                        [this](routing::Side to, bool is_dry_run) { return readiness_watch_.refresh(to, is_dry_run); }};
     SchemaAdjuster adjuster_{book_, surroundings_, options_.default_phase, options_.tenant_column};
     TableCloser closer_{options_, surroundings_, book_, adjuster_};
@@ -250,9 +252,10 @@ class Coordinator {
     TenantDiscovery discovery_{options_, surroundings_, book_, routes_};
     TenantFinder tenant_finder_{options_, surroundings_};
     JobCommands job_commands_{options_, book_, jobs_, replay_scopes_, queue_, audit_, adjuster_, lifecycle_};
-    FencedChange fence_{options_, surroundings_, book_,     jobs_,  replay_scopes_,
-                        routes_,  failover_,     cleanups_, facts_, stop_watching_};
-    PhaseChanger changer_{options_, surroundings_, book_, queue_, audit_, adjuster_, facts_, job_commands_, fence_};
+    FencedChange fence_{options_,  surroundings_, book_,  jobs_,   replay_scopes_, routes_,
+                        failover_, cleanups_,     facts_, record_, stop_watching_};
+    PhaseChanger changer_{options_,  surroundings_, book_,         queue_, audit_,
+                          adjuster_, facts_,        job_commands_, fence_, record_};
 };
 
 }  // namespace penumbra::control

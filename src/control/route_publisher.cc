@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "control/model/object_owners.h"
+#include "control/record/record_watch.h"
 
 namespace penumbra::control {
 
@@ -21,6 +22,7 @@ routing::RouterPtr RoutePublisher::next_router(std::optional<routing::ScopeId> c
     tables_.observe(surroundings_.schemas());
     input.migrations = book_.pointers();
     input.closures = closures_of(book_.service, tables_.disputed(), input.migrations);
+    if (surroundings_.record != nullptr) surroundings_.record->add_closures(input.closures);
     input.availability = surroundings_.availability;
     input.schema = [this](Side side) { return surroundings_.cluster(side).schema(); };
     if (const auto one = changed ? book_.all().find(*changed) : book_.all().end(); one != book_.all().end()) {

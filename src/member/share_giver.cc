@@ -123,8 +123,11 @@ ShareTable::Facts ShareGiver::facts(MemberId follower) const {
     const auto& members = member.record().members;
     ShareTable::Facts made;
     // A follower may not know yet which rows are closed.
+    const auto router = proxy_.router();
+    const auto& closures = router->closures();
     made.may_grant = membership_.leads() && workflow_.is_running() && members.contains(follower) &&
-                     proxy_.router()->closures().empty();
+                     closures.unconfirmed.empty() &&
+                     std::ranges::all_of(closures.tables, &routing::ClosedTable::is_from_record);
     made.may_write = !has_pending_default_ttl(*context_.owed_schema);
     made.is_announced = [this, &member](ScopeId id) { return member.may_write(id) && !guessed_tables_.contains(id); };
     made.highest_floor = highest_floor();

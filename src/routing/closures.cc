@@ -17,7 +17,8 @@ std::string_view Closures::refusal(std::string_view keyspace, std::string_view t
                                    const std::vector<std::string>& restricted) const {
     if (is_system_keyspace(keyspace)) return {};
     if (unconfirmed.contains(route.scope)) {
-        return "Penumbra's state was restored from a backup or began empty, and the phase of this migration is not "
+        return "Penumbra's state was restored from a backup or has replaced a lost one, and the phase of this "
+               "migration is not "
                "confirmed; see `penumbra status`";
     }
     for (const auto& closed : tables) {

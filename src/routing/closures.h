@@ -26,6 +26,7 @@ struct ClosedTable {
     Rows rows = Rows::all;
     std::string why;                  ///< for the client, with the remedy
     std::string indexed_column = {};  ///< if not empty, only reads that restrict this column are closed
+    bool is_from_record = false;      ///< each proxy reads this one from the clusters by itself
 
     auto operator<=>(const ClosedTable&) const = default;
 };

@@ -74,6 +74,8 @@ std::string remedy_of(const control::GateResult& closed, const control::ChangeRe
             return "change these statements in the application";
         case MoveGate::indexes_built:
             return "wait until every node has built them; `penumbra run --wait` does";
+        case MoveGate::record:
+            return "do what the gate record says";
         case MoveGate::lifetimes_over:
             return "wait until the copied rows have expired, or give their longest TTL in the setting collection-ttl";
     }

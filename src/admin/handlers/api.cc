@@ -244,6 +244,8 @@ Task<json::object> Api::status_without_migrations() {
     out["default_phase"] = routing::to_string(coordinator_.options().default_phase);
     out["epoch"] = coordinator_.epoch().value();
     out["rest_served"] = surroundings.cluster(routing::primary_of(coordinator_.options().default_phase)).is_up();
+    out["record"] = json::object{{"stopped", surroundings.record != nullptr && !surroundings.record->stopped().empty()},
+                                 {"problems", json::value_from(coordinator_.record_problems())}};
     const auto* catch_all = coordinator_.catch_all();
     out["rest_migration"] = catch_all ? json::value(catch_all->name) : json::value();
     const auto cluster = [this](const control::ClusterView& view, routing::Side side) {

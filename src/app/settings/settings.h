@@ -360,6 +360,11 @@ struct Settings {
         "Comma-separated SOURCE=TARGET: the name that a keyspace has on the target. Applications keep the source's. "
         "The state stores the map, and uses it if this is not set.",
         {}};
+    config::Setting<std::string> record_keyspace{
+        registry, "record-keyspace",
+        "Keyspace of the table in which each cluster records the state that routes it. Penumbra creates both. Give "
+        "all proxies of a source the same.",
+        "penumbra"};
     config::Setting<std::vector<std::string>> accept_schema_loss{
         registry,
         "accept-schema-loss",
@@ -549,8 +554,8 @@ struct Settings {
         ""};
     config::Setting<bool> force{registry, "force",
                                 "Start although --phase leaves rows behind on the source, the journal of a state in "
-                                "etcd is lost, or all recorded members of the fleet are down. It also confirms that "
-                                "nothing had moved when the state began empty. Requires a reason.",
+                                "etcd is lost, or all recorded members of the fleet are down. It also lets an empty "
+                                "or older state replace the one that the clusters have recorded. Requires a reason.",
                                 false};
     config::Setting<std::string> reason{registry, "reason", "Reason for force, kept in the log and the audit log.", ""};
     config::Setting<Nanos> start_timeout{registry,

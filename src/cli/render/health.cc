@@ -218,6 +218,11 @@ std::vector<std::string> alarms_of(const json::value& status) {
         if (severity_of(one) == Severity::down) down.push_back(&one);
     }
     std::vector<std::string> alarms;
+    for (const auto& problem : list(status, "record/problems")) {
+        if (problem.is_string()) alarms.push_back("RECORD: " + printable(problem.as_string()));
+    }
+    // The clusters only look down.
+    if (truth(status, "record/stopped")) return alarms;
     if (!down.empty()) {
         const auto next = command_for_outage(down);
         alarms.push_back(fmt::format("NO DATABASE for {} of {}{}", grouped(down.size()),

@@ -293,27 +293,15 @@ Task<std::vector<Finding>> Preflight::run(std::optional<routing::Side> retired) 
     }
     findings.push_back(about_disk(watch_.disk(), surroundings_.owed.bytes(), options_.journal_quota));
     findings.push_back(about_open_files(raise_open_files()));
-    if (const auto& open = book_.service.unconfirmed;
-        !open.empty() && book_.service.first_look != ServiceRecord::Look::over) {
-        // These keyspaces may be of no application behind this proxy.
-        findings.push_back(
-            {"empty_state", Verdict::advice,
-             fmt::format(
-                 "the state began empty, and rows outside migrations in {} are not served: the target has later "
-                 "writes there, so tenants may have moved. If a state was lost, restore its backup. Without one, "
-                 "create a migration for each tenant that has moved, or one with --rest, and name its phase with "
-                 "`penumbra switch NAME --to PHASE --force --reason TEXT`. If nothing has moved, restart `penumbra "
-                 "serve` once with --force --reason TEXT",
-                 some_of({open.begin(), open.end()}))});
-    } else if (!open.empty()) {
+    if (const auto& open = book_.service.unconfirmed; !open.empty()) {
         findings.push_back(
             {"restore", Verdict::problem,
-             fmt::format(
-                 "the state was restored, and rows outside migrations in {} are not served: they may have moved "
-                 "to the target since the backup. Create a migration for each tenant that has, or one with "
-                 "--rest, and name its phase with `penumbra switch NAME --to PHASE --force --reason TEXT`. "
-                 "If everything else had a phase other than source_only, start with --phase",
-                 open.contains("") ? "all keyspaces" : some_of({open.begin(), open.end()}))});
+             fmt::format("the state was restored or has replaced a lost one, and rows outside migrations in {} are not "
+                         "served: they may have moved "
+                         "to the target. Create a migration for each tenant that has, or one with "
+                         "--rest, and name its phase with `penumbra switch NAME --to PHASE --force --reason TEXT`. "
+                         "If everything else had a phase other than source_only, start with --phase",
+                         open.contains("") ? "all keyspaces" : some_of({open.begin(), open.end()}))});
     }
     for (const auto& closed : book_.service.unready) findings.push_back({"closed_table", Verdict::problem, closed.why});
 

@@ -70,6 +70,9 @@ void FencedChange::step(std::string_view name) {
 }
 
 Task<Status> FencedChange::change_alone(ScopeId scope, Move move, bool force, ChangeReport* report) {
+    const std::vector<ScopeId> changing(1, scope);
+    using enum RecordKeeper::Urgency;
+    AWAIT_VALUE(const auto announced, record_.announce(changing, move.to, force ? forced : planned));
     if (move.begins_shadowing()) co_await outwait_earlier_shadowing(scope);
     SwitchDrain drain(options_, surroundings_, stop_, scope, move, force);
     const auto is_overtaken = [&] {
@@ -139,6 +142,9 @@ Task<Status> FencedChange::change_or_fail_over(ScopeId scope, Move move, bool fo
 }
 
 Task<Status> FencedChange::confirm(ScopeId scope) {
+    const std::vector<ScopeId> changing(1, scope);
+    AWAIT_VALUE(const auto announced,
+                record_.announce(changing, book_.find(scope)->phase, RecordKeeper::Urgency::forced));
     const Event confirmed = event::PhaseConfirmed{};
     auto stored = co_await book_.apply(scope, confirmed);
     CO_TRY(std::move(stored));

@@ -19,7 +19,7 @@ class FencedChange {
   public:
     FencedChange(const CoordinatorOptions& options, const Surroundings& surroundings, Book& book, Jobs& jobs,
                  const ReplayScopes& replay_scopes, RoutePublisher& routes, Failover& failover,
-                 const CleanupLog& cleanups, const GateFacts& facts, StopSignal& stop)
+                 const CleanupLog& cleanups, const GateFacts& facts, RecordKeeper& record, StopSignal& stop)
         : options_(options),
           surroundings_(surroundings),
           book_(book),
@@ -29,6 +29,7 @@ class FencedChange {
           failover_(failover),
           cleanups_(cleanups),
           facts_(facts),
+          record_(record),
           stop_(stop) {}
 
     /// An ordinary change if that is possible. Otherwise a forced change of the primary is a failover.
@@ -63,6 +64,7 @@ class FencedChange {
     Failover& failover_;
     const CleanupLog& cleanups_;
     const GateFacts& facts_;
+    RecordKeeper& record_;
     StopSignal& stop_;             ///< of the process
     WallMicros cancelled_at_ = 0;  ///< of any migration
     SteadyTime step_began_;

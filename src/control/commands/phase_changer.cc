@@ -50,8 +50,14 @@ Task<ChangeReport> PhaseChanger::change(ChangeOrder order) {
     const auto hold = queue_.gate.try_hold();
     // A cancel confirms nothing, because the rows may have moved under another scope since the backup.
     const bool confirms = order.force && order.command != Command::cancel;
-    if (const auto found = book_.lookup(order.migration); found && found.value().sync.is_unconfirmed && confirms)
-        co_return co_await confirm(found.value(), std::move(order));
+    if (const auto before = book_.lookup(order.migration); before && confirms) {
+        std::optional<Turnstile::Turn> turn;
+        if (before.value().sync.is_unconfirmed) turn.emplace(*co_await confirming_.take(SIZE_MAX));
+        const auto* now = book_.find(before.value().id);
+        // The record may have confirmed the phase that the operator names.
+        if (now != nullptr && (now->sync.is_unconfirmed || (book_.service.was_restored && order.to == now->phase)))
+            co_return co_await confirm(*now, std::move(order));
+    }
     auto comparison = take_comparison(order);
     auto lacks = Lacks::end_of_job;
     ChangeReport report;
@@ -101,6 +107,19 @@ std::optional<PhaseChanger::Comparison> PhaseChanger::take_comparison(const Chan
                                 Shard::here().clock().wall_micros() - verify->finished_at <= kRepeatWithin;
     if (!has_just_ended && !jobs_.is_running(migration.id, comparison.job)) return std::nullopt;
     return comparison;
+}
+
+Task<Status> PhaseChanger::learn(routing::ScopeId id, Phase phase) {
+    const auto turn = co_await confirming_.take(SIZE_MAX);
+    const auto* migration = book_.find(id);
+    if (migration == nullptr || !migration->sync.is_unconfirmed) co_return ok();
+    ChangeOrder order{.migration = migration->name,
+                      .to = phase,
+                      .force = true,
+                      .reason = "the clusters have recorded this phase",
+                      .by = "penumbra"};
+    const auto report = co_await confirm(*migration, std::move(order));
+    co_return report.refusal ? Status(fail(*report.refusal)) : ok();
 }
 
 Task<ChangeReport> PhaseChanger::confirm(Migration migration, ChangeOrder order) {
@@ -199,11 +218,14 @@ Task<ChangeReport> PhaseChanger::try_change(ChangeOrder order, Lacks* lacks, std
         if (auto& primary = surroundings_.cluster(routing::primary_of(move.from));
             order.force && move.changes_primary() && primary.is_up())
             co_await primary.check(options_.probe_timeout / 4);
+        std::optional<GateResult> record_gate;
+        if (!order.force) record_gate = co_await record_.closed_gate(migration.scope, move);
         const auto size = order.dry_run ? sync::SampleSize::thin : order.sample;
         auto gathering = order.force ? facts_.gather(migration, move) : facts_.gather_and_sample(migration, move, size);
         const auto facts = co_await std::move(gathering);
         report.gates = check_all(move, facts);
         amend_schema_gate(report.gates, adjuster_, migration, move, options_.tenant_column);
+        if (record_gate) report.gates.insert(report.gates.begin(), *record_gate);
         // A forced change of the primary does not wait for schema statements. They follow in the background.
         const bool prepares = order.force ? !move.changes_primary() : all_passed(report.gates);
         if (prepares && !order.dry_run && move.from < move.to) {

@@ -15,7 +15,8 @@ namespace penumbra::control {
 class PhaseChanger {
   public:
     PhaseChanger(const CoordinatorOptions& options, const Surroundings& surroundings, Book& book, CommandQueue& queue,
-                 AuditLog& audit, SchemaAdjuster& adjuster, GateFacts& facts, JobCommands& jobs, FencedChange& fence)
+                 AuditLog& audit, SchemaAdjuster& adjuster, GateFacts& facts, JobCommands& jobs, FencedChange& fence,
+                 RecordKeeper& record)
         : options_(options),
           surroundings_(surroundings),
           book_(book),
@@ -24,11 +25,14 @@ class PhaseChanger {
           adjuster_(adjuster),
           facts_(facts),
           jobs_(jobs),
-          fence_(fence) {}
+          fence_(fence),
+          record_(record) {}
 
     /// Unless it is forced, a change to target_only first compares the clusters, and a way back first repairs a source
     /// that is in doubt.
     Task<ChangeReport> change(ChangeOrder order);
+    /// Confirms a restored migration in the phase that the clusters have recorded, unless an operator was quicker.
+    Task<Status> learn(routing::ScopeId id, routing::Phase phase);
     void collect(metrics::MetricWriter& out) const;
 
   private:
@@ -57,6 +61,8 @@ class PhaseChanger {
     JobCommands& jobs_;
     FencedChange& fence_;
     std::map<routing::ScopeId, Comparison> comparisons_;  ///< that have outlasted their request
+    RecordKeeper& record_;
+    Turnstile confirming_;
     Log log_{"control"};
     metrics::Histogram waits_;
     metrics::Counter changes_done_, changes_refused_, changes_failed_;

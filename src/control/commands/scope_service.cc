@@ -10,6 +10,7 @@
 #include "control/model/listing.h"
 #include "control/model/overlaps.h"
 #include "control/model/refusals.h"
+#include "control/record/record_watch.h"
 
 namespace penumbra::control {
 
@@ -132,14 +133,9 @@ Task<Result<Migration>> ScopeService::prepare(NewMigration order, const Migratio
     fresh.follows = followed_by(fresh.scope, others);
     fresh.purpose = order.purpose;
     fresh.created_at = Shard::here().clock().wall_micros();
-    fresh.sync.is_unconfirmed = may_have_moved(fresh.scope, book_.service);
-    // The keyspace may be closed for other people's tenants, and a script goes on at once.
-    if (fresh.sync.is_unconfirmed && book_.service.first_look != ServiceRecord::Look::over &&
-        !fresh.scope.all_tenants()) {
-        const auto by = Deadline::in(Shard::here().clock(), options_.probe_timeout);
-        const bool is_absent = co_await is_seen_empty(&surroundings_.target, fresh.scope, options_.tenant_column, by);
-        fresh.sync.is_unconfirmed = !is_absent;
-    }
+    fresh.sync.is_unconfirmed =
+        may_have_moved(fresh.scope, book_.service) ||
+        (surroundings_.record != nullptr && !surroundings_.record->owners_of(fresh.scope).empty());
     co_return fresh;
 }
 
@@ -402,7 +398,7 @@ Task<Result<Migration>> ScopeService::remove(std::string name, std::string by) {
     if (removed) {
         book_.epoch = removed.value();
         book_.erase(migration.id);
-        close_rows();  // RestoreCheck may have looked at the other rows meanwhile
+        close_rows();  // The RecordKeeper may have opened the other rows meanwhile.
         co_await routes_.publish();
     }
     co_await surroundings_.data_plane.release(migration.id);

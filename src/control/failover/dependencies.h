@@ -18,6 +18,7 @@
 namespace penumbra::control {
 
 class Readiness;
+class RecordWatch;
 
 /// The rest of the process; outlives the coordinator.
 struct Surroundings {
@@ -60,6 +61,7 @@ struct Surroundings {
 
     std::shared_ptr<const proxy::AnswerTimes> answer_times = std::make_shared<proxy::AnswerTimes>();
     Sessions sessions = {};  ///< may be null
+    RecordWatch* record = nullptr;  ///< may be null
 
     Schemas schemas() const { return {source.schema(), target.schema()}; }
     /// The source's, or the target's while that is unknown. Null if both are.

@@ -419,6 +419,8 @@ Task<Result<std::size_t>> Failover::move(Scopes scopes, Side to, std::optional<A
     const auto turn = co_await turns_.take(SIZE_MAX);
     auto& lost = with_.cluster(routing::other(to));
     if (lost.is_up()) co_await lost.check(kProbePatience);
+    AWAIT_VALUE(const auto announced,
+                routes_.record.announce(scopes, phase_after_failover(to), RecordKeeper::Urgency::failover));
     co_await routes_.prepare(to, scopes);
     std::size_t count = 0;
     while (!scopes.empty()) {

@@ -6,6 +6,7 @@
 #include "control/failover/health_monitor.h"
 #include "control/model/expectation.h"
 #include "control/monitors/restart_watch.h"
+#include "control/record/record_keeper.h"
 #include "control/roles/new_rights.h"
 #include "runtime/turnstile.h"
 
@@ -60,6 +61,7 @@ class Failover {
         /// Closes what the new primary cannot serve yet to these migrations.
         std::function<Task<void>(routing::Side to, std::vector<routing::ScopeId>)> prepare;
         std::function<Task<void>()> publish;
+        RecordKeeper& record;
     };
     /// See ReadinessWatch::refresh().
     using Refresh = std::function<Task<std::vector<NewRight>>(routing::Side to, bool is_dry_run)>;

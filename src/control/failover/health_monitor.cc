@@ -7,6 +7,7 @@
 #include "control/model/data_gates.h"
 #include "control/model/lifetimes.h"
 #include "control/model/workflow.h"
+#include "control/record/record_watch.h"
 #include "sync/pending/at_risk_log.h"
 
 namespace penumbra::control {
@@ -79,6 +80,7 @@ HealthFacts HealthMonitor::facts_of(const Migration& migration) const {
         if (facts.takeover && !with_.cluster(routing::primary_of(migration.phase)).schema())
             facts.last_schema_difference = facts.takeover->detail_of(to_string(MoveGate::schemas_agree));
     }
+    if (with_.record != nullptr) facts.closed_by_record = with_.record->closure_of(migration.scope);
     facts.is_failing_over = replay_.is_failing_over(migration.id);
     if (with_.evidence.at_risk) facts.at_risk_listed = with_.evidence.at_risk->count(migration.id);
     if (!history_.empty()) {

@@ -34,7 +34,8 @@ class Assessment {
           shadow_(routing::other(primary_)) {}
 
     Health result() && {
-        health_.is_served = state_of(primary_) == ClusterState::up && !facts_.is_failing_over && !sync_.is_unconfirmed;
+        health_.is_served = state_of(primary_) == ClusterState::up && !facts_.is_failing_over &&
+                            !sync_.is_unconfirmed && facts_.closed_by_record.empty();
         health_.at_risk_listed = facts_.at_risk_listed;
         health_.client_errors = facts_.client_errors;
         health_.overdue_expiry = facts_.overdue_expiry;
@@ -202,11 +203,9 @@ std::optional<WallMicros> Assessment::verify_time() const {
 }
 
 void Assessment::choose_job() {
+    if (sync_.is_unconfirmed || !facts_.closed_by_record.empty()) return;
     std::optional<WallMicros> due;
-    if (sync_.is_unconfirmed) {
-        health_.next_job = NextJob::verify;
-        due = verify_time();
-    } else if (sync_.is_partial) {
+    if (sync_.is_partial) {
         health_.next_job = NextJob::copy;
         if (sync_.is_rebuilt) due = retry_time(migration_.copy);
     } else if (health_.is_in_doubt || !sync_.proven_at) {
@@ -230,12 +229,14 @@ bool Assessment::report_outage() {
         return fmt::format("the {} is {}", routing::to_string(side), to_string(state_of(side)));
     };
     const bool is_shadowed = routing::is_shadowed(migration_.phase);
-    if (state_of(primary_) != ClusterState::up) {
+    if (!facts_.closed_by_record.empty() && !sync_.is_unconfirmed) {
+        say(Severity::down, "not served: " + facts_.closed_by_record);
+    } else if (state_of(primary_) != ClusterState::up) {
         say(Severity::down, "no database: " + is(primary_));
         if (is_shadowed && state_of(shadow_) == ClusterState::up && health_.sync != SyncState::not_copied)
             advise("failover", "failover", fmt::format(" --to {}", routing::to_string(shadow_)));
     } else if (sync_.is_unconfirmed) {
-        say(Severity::down, "not served: the phase comes from a backup or an empty state, and is not confirmed");
+        say(Severity::down, "not served: the phase comes from a backup or a lost state, and is not confirmed");
         health_.next_action = "confirm";
         health_.next_command = fmt::format("penumbra switch {} --to PHASE --force --reason TEXT", migration_.name);
     } else if (facts_.is_failing_over) {

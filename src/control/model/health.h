@@ -50,6 +50,7 @@ struct HealthFacts {
     TakeoverPtr takeover = nullptr;     ///< see takeover_of()
     /// What closed `schemas_agree` last, if this process has not loaded the primary's schema.
     std::string last_schema_difference = {};
+    std::string closed_by_record = {};  ///< see RecordWatch::closure_of()
     bool schema_refuses_copy = false;  ///< the copy has failed, and the schemas differ
 };
 

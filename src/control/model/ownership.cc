@@ -230,11 +230,8 @@ routing::Closures closures_of(const ServiceRecord& service, std::vector<routing:
     routing::Closures closures{std::move(disputed)};
     closures.tables.insert(closures.tables.end(), service.unready.begin(), service.unready.end());
     const auto* why =
-        service.first_look == ServiceRecord::Look::over
-            ? "Penumbra's state was restored from a backup, and these rows may have moved to the target "
-              "since; see `penumbra check`"
-            : "Penumbra began with an empty state, and these rows may have moved to the target before; "
-              "see `penumbra check`. If none has, restart `penumbra serve` once with --force --reason TEXT";
+        "Penumbra's state was restored from a backup or has replaced a lost one, and these rows may have moved to the "
+        "target; see `penumbra check`";
     for (const auto& keyspace : service.unconfirmed)
         closures.tables.push_back({keyspace, {}, routing::ClosedTable::Rows::of_no_migration, why});
     for (const auto* migration : migrations) {

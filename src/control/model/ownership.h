@@ -10,6 +10,7 @@
 
 #include "control/model/migration.h"
 #include "control/model/replica_counts.h"
+#include "control/model/state_identity.h"
 #include "cql/schema/schema.h"
 #include "routing/closures.h"
 #include "routing/router.h"
@@ -49,8 +50,6 @@ using TableRecords = std::map<TableName, TableRecord>;
 
 /// What is stored besides the migrations and the tables.
 struct ServiceRecord {
-    /// See FirstLook. `unconfirmed` has its findings unless this is `over`.
-    enum class Look : std::uint8_t { over, due, done };
     enum class Claim : std::uint8_t {
         alike,  ///< the source has had the same definition; its rows have not been judged
         own,    ///< Penumbra created or adopted it, or the operator has named it
@@ -64,10 +63,10 @@ struct ServiceRecord {
 
     /// Tables that a cluster must not serve yet: it lacks a schema change, or builds a view.
     std::vector<routing::ClosedTable> unready = {};
-    /// After a restore: keyspaces in which tenants outside migrations may have moved since the backup. The empty name
+    /// After a restore or a takeover: keyspaces in which tenants outside migrations may have moved. The empty name
     /// stands for all.
     std::set<std::string> unconfirmed = {};
-    Look first_look = Look::over;
+    StateIdentity identity = {};
     /// The target may have rows of these tenants, although no migration names them any more.
     std::set<std::string> former_tenants = {};
     /// A restored state may have forgotten a cleanup, whose tombstones would hide a copy.

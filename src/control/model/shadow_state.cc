@@ -500,6 +500,7 @@ class Transition {
                  .cleaned_at = sync_.cleaned_at,
                  .proven_at = sync_.proven_at.value_or(now_),
                  .has_only_copy = sync_.has_only_copy && keeps_only_copy,
+                 .is_unconfirmed = sync_.is_unconfirmed,
                  .switched_at = sync_.switched_at,
                  .was_failover = sync_.was_failover,
                  .bypasses = std::move(bypasses)};

@@ -348,7 +348,6 @@ std::unique_ptr<Mover> make_sync_mover(const MoverOrder& order, const std::vecto
                 verify.work.needs_shadow_replicas = true;
             }
             if (order.sample == 1) verify.views = wanted_views(order.migration, copied != primary);
-            verify.is_primary_unconfirmed = sync.is_unconfirmed;
             verify.work.switched_at = sync.switched_at;
             const bool has_only_copy = sync.has_only_copy || sync.is_primary_suspect();
             using enum sync::WorkOptions::Expiry;

@@ -21,7 +21,8 @@ std::string_view to_string(Command command) {
 
 ENUM_NAMES(MoveGate, clusters_reachable, target_reachable, schemas_agree, clocks_agree, copied, verified,
            journal_drained, nothing_set_aside, no_job_running, lifetimes_over, tombstones_kept, ttls_known,
-           other_clients, reads_mergeable, source_compared, in_step, users_ready, statements_ready, indexes_built);
+           other_clients, reads_mergeable, source_compared, in_step, users_ready, statements_ready, indexes_built,
+           record);
 std::string_view to_string(MoveGate gate) {
     return enum_name(gate);
 }
@@ -355,6 +356,7 @@ GateResult check(MoveGate gate, const Move& move, const Facts& facts) {
         case MoveGate::users_ready:
         case MoveGate::statements_ready:
         case MoveGate::indexes_built:
+        case MoveGate::record:
         case MoveGate::source_compared: {
             const auto found = std::ranges::find(facts.decided, gate, &GateResult::gate);
             return found != facts.decided.end() ? *found : result(gate, false, "not checked");
@@ -386,7 +388,7 @@ bool all_passed(const std::vector<GateResult>& gates) {
 Status check_confirmed(const Migration& migration) {
     if (!migration.sync.is_unconfirmed) return ok();
     return refuse(fmt::format(
-        "the phase of '{0}' comes from a backup or an empty state. Name the phase that it was in last: `penumbra "
+        "the phase of '{0}' comes from a backup or a lost state. Name the phase that it was in last: `penumbra "
         "switch {0} --to PHASE --force --reason TEXT`. If it was edited or deleted after the "
         "backup, {1}delete it instead",
         migration.name, migration.phase == Phase::source_only ? "" : "cancel it with --force and "));

@@ -61,6 +61,7 @@ enum class MoveGate : std::uint8_t {
     users_ready,         ///< the users that were seen can log in on the new primary, and have their permissions there
     statements_ready,    ///< the new primary prepares the statement shapes that were seen
     indexes_built,       ///< every node of the new primary has built the indexes and views
+    record,  ///< the clusters can record the move, and no other state is in its way; listed only when closed
 };
 std::string_view to_string(MoveGate gate);
 std::optional<MoveGate> parse_gate(std::string_view text);

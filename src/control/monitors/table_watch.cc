@@ -99,8 +99,7 @@ TableRecord::Origin TableWatch::origin_of(const TableName& name, const TableReco
         return own;
     // An upgraded state may have no tables, and a backup lacks those that clients have created since.
     const auto& table = *table_on(routing::Side::target, schemas_, name);
-    const bool backup_may_lack_it = book_.service.first_look == ServiceRecord::Look::over &&
-                                    (is_first_sight || !schemas_[0] || schemas_[0]->has_keyspace(name.first));
+    const bool backup_may_lack_it = is_first_sight || !schemas_[0] || schemas_[0]->has_keyspace(name.first);
     const auto may_have_it = [&](const auto& one) {
         const Migration& migration = one.second;
         const auto& scope = migration.scope;

@@ -4,6 +4,7 @@
 #include <iterator>
 #include <span>
 
+#include <boost/describe/class.hpp>
 #include <boost/json.hpp>
 #include <fmt/format.h>
 
@@ -13,6 +14,9 @@
 namespace penumbra::control {
 
 namespace json = boost::json;
+
+BOOST_DESCRIBE_STRUCT(StateIdentity, (),
+                      (id, generation, serial, serials, is_restored, is_imposed, stopped, bypasses, missing))
 
 namespace {
 
@@ -81,7 +85,7 @@ ServiceRecord service_from(const json::value& in) {
         const auto text = [&one](std::size_t at) { return std::string(one.at(at).as_string()); };
         record.removals.push_back({{text(0), text(1)}, one.at(2).as_int64()});
     }
-    record.first_look = static_cast<ServiceRecord::Look>(in.at("first_look").to_number<int>());
+    if (in.as_object().contains("identity")) read_member(in, "identity", record.identity);
     return record;
 }
 
@@ -103,7 +107,7 @@ RowChange service_note(const ServiceRecord& record) {
     const json::object all{
         {"unready", std::move(unready)},
         {"unconfirmed", json::array(record.unconfirmed.begin(), record.unconfirmed.end())},
-        {"first_look", static_cast<int>(record.first_look)},
+        {"identity", json::value_from(record.identity)},
         {"former_tenants", json::array(record.former_tenants.begin(), record.former_tenants.end())},
         {"restored", record.was_restored},
         {"default_rows", json::array(record.has_default_rows.begin(), record.has_default_rows.end())},

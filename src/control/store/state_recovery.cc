@@ -107,10 +107,9 @@ Result<RoutingState> recover(Backend& backend, std::string_view verb, const Rows
     for (auto& cluster : state.clusters) {
         if (verb == "restore") cluster.known_hosts.clear();
     }
-    if (!phases_are_known && state.default_phase != routing::Phase::target_only) {
-        state.service.unconfirmed = {""};
-        state.service.first_look = ServiceRecord::Look::over;
-    }
+    if (!phases_are_known && state.default_phase != routing::Phase::target_only) state.service.unconfirmed = {""};
+    // A proxy's copy may lack the last versions that the clusters have.
+    if (verb == "rebuild") state.service.identity.serials.clear();
 
     Rows wanted;
     TRY(auto jobs, jobs_in(history, history));
@@ -267,10 +266,22 @@ Result<RoutingState> restore_state(const StatePlace& place, const std::filesyste
     // check_restorable() has compared the backup with every state that is not older.
     const auto current = routing_state_in(stored);
     const auto is_witness = [&state](const RoutingState& other) {
-        return !is_older(other, state) && !awaits_confirmation(other);
+        const auto& known = other.service.identity;
+        const auto& saved_id = state.service.identity.id;
+        return !is_older(other, state) && !awaits_confirmation(other) && !known.is_restored && known.stopped.empty() &&
+               (saved_id.empty() || saved_id == known.id);
     };
-    const bool is_compared =
-        is_witness(copy) || (current && !stored.contains(kMovingFromNote) && is_witness(current.value()));
+    const auto* witness = is_witness(copy) ? &copy : nullptr;
+    if (current && !stored.contains(kMovingFromNote) && is_witness(current.value()) &&
+        (!witness || !is_older(current.value(), copy)))
+        witness = &current.value();
+    const bool is_compared = witness != nullptr;
+    // The clusters know a witness, so the restored state continues its entry. Otherwise it has to take over.
+    auto& identity = state.service.identity;
+    if (is_compared) identity = witness->service.identity;
+    identity.stopped.clear();
+    identity.is_restored = !identity.id.empty() && (!is_compared || options.allow_rollback);
+    identity.is_imposed = identity.is_restored && options.allow_rollback;
     keep_counters(state, rows_of(copy));
     TRY(auto restored,
         recover(backend, "restore", stored, std::move(state), backup, is_compared || options.allow_rollback, now));

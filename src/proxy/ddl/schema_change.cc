@@ -16,6 +16,7 @@
 #include "proxy/ddl/authorization.h"
 #include "proxy/ddl/key_change.h"
 #include "proxy/ddl/role_change.h"
+#include "proxy/plan/closed_rows.h"
 #include "proxy/shard/shard_services.h"
 #include "schema/schema_agreement.h"
 #include "schema/schema_there.h"
@@ -523,6 +524,11 @@ Task<void> announce_owner(ShardServices* shard) {
 Task<void> change_schema(ShardServices* shard, ClientPtr client, std::int16_t stream, std::string text,
                          std::string keyspace, cluster::Traced traced) {
     Work work{shard, client, cql::OwnedStatement(std::move(text)), std::move(keyspace), traced};
+    if (const auto why = record_refusal(*work.statement, work.keyspace, shard->options().record_keyspace);
+        !why.empty()) {
+        client->reply_error(stream, cql::ErrorCode::unauthorized, why);
+        co_return;
+    }
     work.choose_primary();
     if (auto beyond = co_await Work::refusal_without_login(&work, work.primary)) {
         reply_outcome(*client, stream, std::move(*beyond), std::nullopt);

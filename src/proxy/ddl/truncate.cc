@@ -76,6 +76,10 @@ Task<void> follow_up_late_writes(ShardServices* shard, PlanPtr plan, const Scope
 Task<void> truncate(ShardServices* shard, ClientPtr client, std::int16_t stream, std::string text, std::string keyspace,
                     cluster::Traced traced) {
     const auto statement = cql::parse(text);
+    if (const auto why = record_refusal(statement, keyspace, {}); !why.empty()) {
+        client->reply_error(stream, cql::ErrorCode::unauthorized, why);
+        co_return;
+    }
     const auto by = Deadline::in(Shard::here().clock(), shard->options().request_timeout);
     PlanPtr plan;
     Phases phases;

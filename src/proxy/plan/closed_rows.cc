@@ -3,6 +3,8 @@
 #include <algorithm>
 
 #include "base/inject.h"
+#include "cql/schema/record_table.h"
+#include "schema/owed_schema.h"
 
 namespace penumbra::proxy {
 
@@ -41,6 +43,16 @@ std::string_view closure_of(const Plan& plan, const cql::ValuesView& values) {
         }
     }
     return {};
+}
+
+std::string_view record_refusal(const cql::Statement& statement, std::string_view keyspace,
+                                std::string_view record_keyspace) {
+    const auto object = schema::object_of(statement, keyspace);
+    const auto* change = statement.schema.get();
+    const bool drops_keyspace = change != nullptr && change->object == cql::SchemaStatement::Object::keyspace &&
+                                change->verb == cql::SchemaStatement::Verb::drop && object.keyspace == record_keyspace;
+    if (!drops_keyspace && object.name != cql::kRecordTable) return {};
+    return "this would change the record that Penumbra keeps in each cluster; run it on a cluster directly";
 }
 
 }  // namespace penumbra::proxy

@@ -16,4 +16,9 @@ bool may_be_closed(const Plan& plan);
 /// plan's router.
 std::string_view closure_of(const Plan& plan, const cql::ValuesView& values);
 
+/// Why a client may not make this schema change or TRUNCATE of the clusters' record. Empty if it concerns something
+/// else.
+std::string_view record_refusal(const cql::Statement& statement, std::string_view keyspace,
+                                std::string_view record_keyspace);
+
 }  // namespace penumbra::proxy

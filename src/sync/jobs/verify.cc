@@ -147,8 +147,6 @@ std::vector<ShapePtr> Verify::compare_schemas(Report& report) {
     for (const auto* table : tables_in_scope(*to, pair_.scope, pair_.tenant_column)) {
         if (from->table(table->keyspace, table->name) != nullptr) continue;
         report.skips_shadow_table = true;
-        if (options_.is_primary_unconfirmed)
-            problems.push_back({{table->keyspace, table->name}, table->cql_name() + " exists only on this cluster"});
     }
     std::vector<ShapePtr> shapes;
     for (const auto* table : tables_in_scope(*from, pair_.scope, pair_.tenant_column)) {

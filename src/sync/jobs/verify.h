@@ -30,8 +30,6 @@ struct VerifyOptions {
     /// When the verify that this one resumes was stopped or failed, in microseconds. It has not waited for its
     /// expiries.
     std::int64_t interrupted_at = 0;
-    /// Either cluster may be the authority, so a table that only the shadow has is a difference too.
-    bool is_primary_unconfirmed = false;
     WantedViews views = {};
 };
 

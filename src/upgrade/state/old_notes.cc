@@ -20,7 +20,7 @@ void complete_clusters(boost::json::value& clusters) {
 
 void complete_service(boost::json::value& service) {
     add_missing(service, boost::json::parse(R"({"hosts": [[], []], "synced_until": [0, 0], "replicas": [{}, {}],
-        "inherited_ddl": [], "former_tenants": [], "removals": [], "first_look": 0,
+        "inherited_ddl": [], "former_tenants": [], "removals": [],
         "rings": [{"hosts": [], "at": 0}, {"hosts": [], "at": 0}]})"));
 }
 
