@@ -332,7 +332,7 @@ def test_holds_stay_short_when_a_shadow_node_dies_during_a_counter_copy(penumbra
 
 
 def test_a_copy_does_what_it_can_while_a_replica_is_down(penumbra, connect, source, target, keyspace) -> None:
-    """Counters may wait for the replica. Other tables and other tenants may not."""
+    """Counters may wait for the replica. Other tables and other tenants may not. The first switch has to."""
     shadow = connect(target)
     create_schema(connect(source), keyspace, replicas=3)
     create_schema(shadow, keyspace)
@@ -346,7 +346,10 @@ def test_a_copy_does_what_it_can_while_a_replica_is_down(penumbra, connect, sour
     with dead_node(source):
         process.cli("copy", "acme", "--detach")
         eventually(lambda: len(rows(shadow, f"SELECT id FROM {keyspace}.items")) == 100, "plain rows are copied", 90)
-        move(process, keyspace, "birch", "target_primary")
+        create(process, keyspace, "birch")
+        assert "not every replica of the source" in str(failure(process, "run", "birch")["error"])
+        assert len(rows(shadow, f"SELECT id FROM {keyspace}.items")) == 200
+    process.cli("run", "birch")
     process.cli("run", "acme")
     assert rows(shadow, f"SELECT c, v FROM {keyspace}.counts") == [(c, 1) for c in range(COUNTERS)]
 

@@ -236,7 +236,11 @@ TEST_F(AdminTest, WhatWasSetAsideIsListedRetriedAndDropped) {
 
     const auto retried =
         ask("POST", "/v1/migrations/acme/set-aside/retry", fmt::format(R"({{"entries": [{}]}})", ids[0]));
-    EXPECT_EQ(retried.json.at("done").as_array().size(), 1u) << retried.body;
+    EXPECT_EQ(retried.status, 202u) << "nothing replays it here";
+    EXPECT_EQ(retried.json.at("pending").as_array().size(), 1u) << retried.body;
+    const auto unknown = ask("POST", "/v1/migrations/acme/set-aside/retry", R"({"entries": [4711]})");
+    EXPECT_EQ(unknown.status, 409u);
+    EXPECT_EQ(unknown.json.at("failed").as_array().size(), 1u) << unknown.body;
     EXPECT_EQ(retried.json.at("left").to_number<int>(), 2);
     EXPECT_EQ(ask("POST", "/v1/migrations/acme/set-aside/retry", R"({"entries": ["x"]})").status, 400u);
 

@@ -73,13 +73,12 @@ TEST_F(EvidenceTest, CompleteComparesTheSourceAfterTheSwitch) {
     EXPECT_EQ(refusal_of(Phase::target_only), "");
 }
 
-TEST_F(EvidenceTest, CompleteWithoutTheSourceRequiresAnEarlierComparison) {
+TEST_F(EvidenceTest, CompleteRequiresTheSourceDespiteAnEarlierVerify) {
     take_to(Phase::target_primary);
-    world.source.down = true;
-    EXPECT_THAT(refusal_of(Phase::target_only), ::testing::HasSubstr("was not compared after the switch"));
-    world.source.down = false;
     run(JobKind::verify);
     world.source.down = true;
+    EXPECT_THAT(refusal_of(Phase::target_only), ::testing::HasSubstr("the source is down, so it cannot be compared"));
+    world.source.down = false;
     EXPECT_EQ(refusal_of(Phase::target_only), "");
 }
 

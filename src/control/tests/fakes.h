@@ -433,6 +433,7 @@ struct World {
         : place(std::move(state)), options(std::move(given)) {
         source.tables = shop_schema();
         target.tables = shop_schema();
+        options.replay_wait = Nanos(0);  // This world has no replay.
         background.start();
     }
     ~World() { background.stop(); }

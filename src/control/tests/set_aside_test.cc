@@ -105,16 +105,18 @@ TEST_F(SetAsideTest, RetryOffersThemAgainAndTheAuditKnows) {
         one.migration = "acme";
         one.entries = {b, other, 4711};
         const auto report = co_await set_aside.retry(one);
-        EXPECT_THAT(report.value().done, ElementsAre(b));
+        EXPECT_THAT(report.value().pending, ElementsAre(b));
         EXPECT_THAT(report.value().failed, SizeIs(2)) << "of another migration, and one that is not there";
         EXPECT_EQ(report.value().left, 1u);
         SetAsideOrder all;
         all.migration = "acme";
         const auto rest = co_await set_aside.retry(all);
-        EXPECT_THAT(rest.value().done, ElementsAre(a));
+        EXPECT_THAT(rest.value().done, IsEmpty()) << "no cluster has accepted it";
+        EXPECT_THAT(rest.value().pending, ElementsAre(a));
         EXPECT_THAT(journal_->owed(1, 10), SizeIs(2));
         const auto audit = co_await world.coordinator->audit(std::string("acme"), 10);
         EXPECT_EQ(audit.value().at(0).command, "set-aside retry");
+        EXPECT_EQ(audit.value().at(0).outcome, "pending");
         EXPECT_THAT(audit.value().at(0).gates.at(0).detail, HasSubstr(std::to_string(a)));
     });
 }
@@ -127,7 +129,7 @@ TEST_F(SetAsideTest, ResyncOwesTheRowsInstead) {
         SetAsideOrder all;
         all.migration = "acme";
         const auto report = co_await set_aside.resync(all);
-        EXPECT_THAT(report.value().done, ElementsAre(id));
+        EXPECT_THAT(report.value().pending, ElementsAre(id));
         EXPECT_EQ(report.value().failed.at(0).entry, without);
         EXPECT_THAT(report.value().failed.at(0).why, HasSubstr("verify --repair"));
         EXPECT_EQ(report.value().left, 1u) << "what could not be ordered stays";

@@ -14,6 +14,7 @@ sync::LeaseOrder some_order() {
     tenant.cleaned_at = -5;
     sync::LeaseOrder order{1, 2, 1, Millis(900), {}, {3}, {}};
     order.new_jobs.emplace_back().scope.except = {tenant};
+    order.new_jobs.back().every_replica = sync::EveryReplica{.side = routing::Side::target, .is_required = true};
     auto& split = order.leases.emplace_back().split.emplace();
     split.ttl_rule = sync::TtlRule{tenant.allow.front(), sync::TtlRule::Kind::fixed, 60};
     split.range = {cql::Token(-9), cql::Token(9)};
@@ -29,6 +30,7 @@ TEST(LeaseCodec, AnOrderArrivesWhole) {
     EXPECT_TRUE(order.new_jobs.at(0).scope.except.at(0).covers_table("shop", "carts"));
     EXPECT_EQ(order.leases.at(0).split->partitions, some_order().leases[0].split->partitions);
     EXPECT_EQ(order.leases.at(0).split->ttl_rule.value().seconds, 60);
+    EXPECT_TRUE(order.new_jobs.at(0).every_replica.value().is_required);
     EXPECT_EQ(encode_lease_order(order), call);
 }
 

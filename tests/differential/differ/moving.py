@@ -40,7 +40,7 @@ class Migration:
             return
         if PHASES.index(phase) != PHASES.index(self.phase) + 1:
             raise CannotMove(f"{phase} does not follow {self.phase}")
-        if phase in ("target_primary", "target_only"):  # The gate source_compared needs a verify after the switch.
+        if phase in ("target_primary", "target_only"):
             self.drained()
             self._verified(phase)
         verb, body = ("complete", {}) if phase == "target_only" else ("switch", {"to": phase})
@@ -51,7 +51,8 @@ class Migration:
                 break
             closed = [gate for gate in told.get("gates", []) if not gate["passed"]]
             names = {gate["gate"] for gate in closed}
-            if {"source_compared", "no_job_running"} <= names:  # The verify that `complete` started is still running.
+            if "comparison" in told:  # The verify that `complete` started is still running.
+                body = body | {"comparison": told["comparison"]}
                 names -= {"source_compared", "verified"}
             if names and names <= OVERRIDDEN and "force" not in body:
                 body = body | {"force": True, "reason": "the generator sends statements that close these gates"}

@@ -103,7 +103,8 @@ void restore_saved(World& world, Dice& dice) {
     if (!name) return;
     const auto before = saved_values(world, *name);
     world.is_restoring = true;
-    const bool is_done = world.command({"undo", "restore", *name, "--all"}).succeeded();
+    const auto result = world.command({"undo", "restore", *name, "--all"});
+    const bool is_done = result.succeeded() || result.output.contains("kept in the undo log");
     world.is_restoring = false;
     const auto kept = saved_values(world, *name);
     for (auto* partition : world.partitions_of(*name)) {

@@ -131,6 +131,23 @@ TEST_F(OldState, JobsGetTheirKindTheirIndexAndTheirReasons) {
                 ::testing::Contains(CheckpointRow{"copy:shop", "orders", {}, "rows 120000"}));
 }
 
+TEST_F(OldState, AProofFromAQuorumOfThreeReplicasIsInDoubt) {
+    execute("UPDATE migrations SET phase = 'shadow_sync' WHERE id = 1");
+    const auto with_replicas = [this](std::string_view keyspace, int count) {
+        auto rows = in_file();
+        set_note(rows, "notes/service",
+                 fmt::format(R"({{"unready":[],"unconfirmed":[],"restored":false,"default_rows":[false,false],
+                     "node_starts":[{{}},{{}}],"replicas":[{{"{}":{{"dc1":{}}}}},{{}}]}})",
+                             keyspace, count));
+        return must(migrations_in(must(upgraded(rows)))).front();
+    };
+    EXPECT_TRUE(is_verified(with_replicas("shop", 2)));
+    EXPECT_TRUE(is_verified(with_replicas("payroll", 3))) << "the migration has no table there";
+    const auto migration = with_replicas("shop", 3);
+    EXPECT_FALSE(migration.sync.proven_at);
+    EXPECT_EQ(migration.sync.unread_replicas, routing::Side::source);
+}
+
 TEST_F(OldState, NotesGetTheirMissingMembers) {
     set_note(old_, kFormatNote, "shadow_async shop=store");
     set_note(old_, kClustersNote, R"([{"retired":true,"rebuilt":false,"hosts":["a"]},
