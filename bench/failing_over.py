@@ -1,4 +1,4 @@
-"""Measures RPO and RTO of `penumbra failover --all` between a Cassandra 4.1 and a 5.0.
+"""Measures RPO and RTO of `penumbra failover --all --force` between a Cassandra 4.1 and a 5.0.
 
 Fifty migrations take plain, conditional, list, counter and batch writes. The primary is killed in one run and frozen
 in another. The application then reads all its rows through the proxy, while the old primary is still gone. No verify
@@ -61,7 +61,8 @@ def lose_primary(stand: Stand, options: argparse.Namespace, fault: str) -> Figur
         stand.clusters[options.primary].do(fault)
         time.sleep(REACTION)  # The load goes on against the lost cluster, as it does until an operator reacts.
         ordered = time.monotonic()
-        answer = stand.proxy.cli("failover", "--all", "--to", survivor, "-o", "json")
+        # Under this load some lists are always at risk. The figures have the verdicts.
+        answer = stand.proxy.cli("failover", "--all", "--to", survivor, "--force", "-o", "json")
         command_ms = round(1000 * (time.monotonic() - ordered), 1)
         rto_ms = recovery_ms(ledgers, ordered)
     losses = [loss for ledger in ledgers for loss in ledger.losses(stand.session)]

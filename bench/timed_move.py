@@ -68,7 +68,7 @@ class TimedMove:
         lost, survivor = ("target", "source") if self.phase() == "target_primary" else ("source", "target")
         self._stand.clusters[lost].do("kill")
         time.sleep(REACTION)
-        self.order("failover", "--to", survivor)
+        self.order("failover", "--to", survivor, "--force")
 
     def _timed(self, command: str, action: Callable[[], object]) -> bool:
         began = time.monotonic()

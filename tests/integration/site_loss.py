@@ -68,7 +68,7 @@ def lose_site(
         proxy.cli("state", "restore", "--state", str(proxy.state), "--from", str(backup))
         proxy.start(60)
         eventually(lambda: proxy.status()["clusters"][lost]["state"] == "down", "the primary is down")
-        proxy.cli("failover", "--all", "--to", survivor, "--reason", "the site is lost")
+        proxy.cli("failover", "--all", "--to", survivor, "--force", "--reason", "the site is lost")
         session = connect()
         losses = [loss for ledger in ledgers for loss in ledger.losses(session)]
         return SiteLoss(sum(len(ledger.acknowledged_at) for ledger in ledgers), losses, names)

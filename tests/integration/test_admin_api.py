@@ -64,5 +64,5 @@ def test_health_and_the_failover_routes(penumbra: Callable[..., Penumbra], both:
 
     assert "1 of 1 migration failed over" in process.cli("failover", "ac*", "--to", "target")
     assert phases() == {"acme": "target_primary", "fresh": "shadow_async"}
-    assert process.cli("at-risk", "list", "acme", "-o", "json") == {"at_risk": []}
-    assert process.cli("at-risk", "drop", "--all", "-o", "json") == {"done": 0}
+    assert process.cli("at-risk", "list", "acme", "-o", "json") == {"at_risk": [], "failovers": []}
+    assert process.cli("at-risk", "drop", "--all", "-o", "json") == {"done": 0, "failovers": []}

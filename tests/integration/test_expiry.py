@@ -141,7 +141,8 @@ def test_retiring_the_source_names_the_copied_locks(penumbra, both, keyspace, so
             return process.http("POST", "/v1/clusters/source/retire", {"dry_run": True})
 
         eventually(lambda: dry_run()[0] == 200, "the source is down")
-        assert f"{keyspace}.locks" in process.cli("cluster", "retire", "source")
+        assert any("lifetimes_over" in obstacle for obstacle in dry_run()[1]["obstacles"])
+        assert f"{keyspace}.locks" in process.cli("cluster", "retire", "source", "--force", "--reason", "it is lost")
 
 
 def append_steadily(app, keyspace: str, stop: threading.Event) -> None:

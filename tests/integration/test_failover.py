@@ -92,7 +92,8 @@ def test_a_silent_primary_under_load_and_its_late_answers(start_site) -> None:
         # The proxy answers this itself on the same connection, so it has read the write by then.
         session.execute(f"USE {site.keyspace}")
         began = time.monotonic()
-        assert [each["moved"] for each in site.fail_over("--all").values()] == [True, True]
+        # The lists that are being changed may be at risk.
+        assert [each["moved"] for each in site.fail_over("--all", "--force").values()] == [True, True]
         assert time.monotonic() - began < 2, "the command waited for the silent cluster"
         site.restore(site.lost)
         with pytest.raises(OUTAGE_ERRORS):
@@ -120,21 +121,21 @@ def test_writes_at_risk_are_counted_before_and_listed_after(start_site, link) ->
     with site.only_in_the_journal():
         ledger.write(session, 1)
         eventually(lambda: site.health()["at_risk"] == 1, "one write is at risk")
-    plan = site.fail_over("acme", "--dry-run")["acme"]
-    assert (plan["verdict"], plan["at_risk"]) == ("at_risk", 1)
+    refused = by_name(failure(site.process, "failover", "acme", "--to", site.survivor))["acme"]
+    assert (refused["verdict"], refused["at_risk"], refused["moved"]) == ("at_risk", 1, False)
     assert site.get("/v1/at-risk")["at_risk"] == []
 
-    site.fail_over("acme")
+    assert site.fail_over("acme", "--force")["acme"]["may_have_lost"]
     assert not ledger.losses(session)
     assert rows(session, f"SELECT v FROM {table} WHERE {key}") == [(11 if link == "mute" else 1,)]
     site.process.restart()
     (listed,) = site.cli("at-risk", "list", "acme")["at_risk"]
     assert (listed["migration"], listed["cluster"], listed["table"]) == ("acme", site.survivor, table)
     assert listed["key"].replace("'", "") == f"tenant={ledger.tenant}, id=0, c=7"
-    assert site.health()["at_risk_listed"] == 1
+    assert site.health()["at_risk_listed"] == 1 and site.health()["unsafe_failover"]
     if link == "mute":
         assert site.cli("at-risk", "drop", "acme")["done"] == 1
-        assert site.get("/v1/at-risk")["at_risk"] == []
+        assert site.get("/v1/at-risk") == {"at_risk": [], "failovers": []}
         return
 
     site.restore(site.lost)  # Only this cluster has the increment. The undo log must keep it.
@@ -244,10 +245,12 @@ def test_health_follows_an_outage_until_the_cluster_is_retired(start_site, lost)
     expect(served=True, sync="behind")
     assert site.health()["failed_over_at"]
     assert site.metrics()['penumbra_failovers_total{trigger="operator"}'] == 1
-    assert site.cli("cluster", "retire", lost, "--dry-run")["migrations"] == ["acme"]
+    # Nothing has compared a lost source with the target since the failover.
+    retire = ["cluster", "retire", lost, *(["--force", "--reason", "it is lost"] if lost == "source" else [])]
+    assert site.cli(*retire, "--dry-run")["migrations"] == ["acme"]
     assert site.migration()["owed"] > 0
 
-    site.cli("cluster", "retire", lost)
+    site.cli(*retire)
     site.process.restart()
     session = site.connect()
     ledger.write(session, 1)

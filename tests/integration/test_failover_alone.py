@@ -66,7 +66,7 @@ def test_a_schema_change_that_is_pending_for_the_survivor(start_site, lost) -> N
         session.execute(f"ALTER TABLE {table} ADD {column} int")
         session.execute(f"UPDATE {table} SET {column} = 1 WHERE {key} AND c = 1")
         assert session.execute(f"UPDATE {table} SET {column} = 2 WHERE {key} AND c = 2 IF v = null").was_applied
-    site.fail_over("acme")
+    site.fail_over("acme", "--force")  # The gate schemas_agree may have closed meanwhile.
     assert rows(session, f"SELECT {column} FROM {table} WHERE {key}") == [(1,), (2,)]
     assert site.get("/v1/at-risk")["at_risk"] == []
 
@@ -89,7 +89,7 @@ def test_a_retry_applies_the_conditional_writes_that_the_survivor_rejected(start
         session.execute(f"DELETE FROM {table} WHERE {key} AND c = 1")
         survivor.execute(f"ALTER TABLE {table} RENAME c TO other")
     try:
-        site.fail_over("acme")
+        site.fail_over("acme", "--force")
         assert len(site.get("/v1/at-risk")["at_risk"]) == 5
     finally:
         survivor.execute(f"ALTER TABLE {table} RENAME other TO c")

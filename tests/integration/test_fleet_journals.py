@@ -79,7 +79,7 @@ def test_a_failover_applies_the_journal_of_the_former_leader(fleet: Fleet, end: 
     eventually(lambda: leader.health(end)["sync"] == "behind", "the leader knows the pending writes")
     fleet.cut("source")
     fleet.restore("target")
-    assert fleet.leader().fail_over(end)[end]["moved"]
+    assert fleet.leader().fail_over(end, "--force")[end]["moved"]
     fleet.assert_nothing_lost(end)
 
 
@@ -93,7 +93,7 @@ def test_a_journal_that_returns_after_a_failover_is_applied(fleet: Fleet) -> Non
     session.execute(f"UPDATE {table} SET v = v + 10 WHERE {key}")
     fleet.cut("source")
     fleet.restore("target")
-    assert leader.fail_over("after")["after"]["verdict"] == "unknown"
+    assert leader.fail_over("after", "--force")["after"]["verdict"] == "unknown"
     fleet.start()
     fleet.wait_for_journals()
     assert rows(session, f"SELECT v FROM {table} WHERE {key}") == [(11,)]
@@ -112,7 +112,7 @@ def test_the_at_risk_list_is_handed_over(fleet: Fleet) -> None:
     fleet.cut("target")
     fleet.cut("source")
     fleet.restore("target")
-    former.fail_over("listed")
+    former.fail_over("listed", "--force")
     before = eventually(listed, "the counter is listed")
     former.process.stop()
     fleet.wait_for_journals()

@@ -353,7 +353,7 @@ def test_logins_with_one_cluster(tmp_path, guarded, logins, lost) -> None:
         ledger = site.tenant(site.connect(auth_provider=SUPERUSER))
         site.connect(auth_provider=as_user("writer", "w"))
         site.cut(lost)
-        site.fail_over("acme")
+        site.fail_over("acme", "--force")
 
         def logins_work() -> None:
             reader = site.connect(auth_provider=as_user("reader", "r"))

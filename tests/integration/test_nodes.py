@@ -487,7 +487,9 @@ def test_a_rebuilt_cluster_is_recognised_adopted_and_refilled(tmp_path, connect,
         if lost == "source":
             assert not ledger.read(rebuilt), "writes reached a cluster that was not adopted"
 
-        assert site.cli("cluster", "adopt", lost)["migrations"] == ["acme"]
+        # The tenants without a migration had their rows only on the source.
+        force = ["--force", "--reason", "no other tenant has rows"] if lost == "source" else []
+        assert site.cli("cluster", "adopt", lost, *force)["migrations"] == ["acme"]
         ledger.write(session, 1)
         site.wait_in_step(within=120)
         assert not ledger.losses(rebuilt)

@@ -206,7 +206,7 @@ def test_what_is_refused_directly_has_no_effect(tmp_path, clusters, admins, forb
             site.wait_in_step()
             trial.send_during(site.lost, "deaf")
             site.cut(site.lost)
-            site.fail_over("acme")
+            site.fail_over("acme", "--force")
             trial.log_in()
             trial.send_all()
             trial.recover(site.lost)

@@ -199,5 +199,5 @@ def test_a_restart_of_all_proxies_is_short_and_keeps_pending_writes(new_fleet: F
     new_fleet.wait_for_journals()
     new_fleet.cut("source")
     new_fleet.restore("target")
-    assert new_fleet.leader().fail_over("acme")["acme"]["moved"]
+    assert new_fleet.leader().fail_over("acme", "--force")["acme"]["moved"]
     new_fleet.assert_nothing_lost("acme")

@@ -56,5 +56,5 @@ class Migration:
 
         if unless_warned_of and comes_true(warns, NOTICE):
             return
-        self._process.cli("failover", self.name, "--to", "target")
+        self._process.cli("failover", self.name, "--to", "target", "--force")
         assert self.show()["phase"] == "target_primary"

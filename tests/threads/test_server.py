@@ -299,7 +299,7 @@ def lose_each_cluster(deployment: Deployment, load: Load) -> None:
     load.await_successes()
     with deployment.source.frozen():
         deployment.wait_for(deployment.source, "down")
-        deployment.cli("failover", "--all", "--to", "target", "--reason", "a test")
+        deployment.cli("failover", "--all", "--to", "target", "--force", "--reason", "a test")
         load.await_successes((INSERT,))
     deployment.wait_for(deployment.source, "up")
     load.await_successes()

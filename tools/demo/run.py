@@ -397,9 +397,14 @@ class Tour:
         wait_until(lambda: not health()["served"], f"{name} is shown as down", 30, lambda: json.dumps(health()))
         story.say(f"{name:<8}{health()['summary']}")
         begin = time.monotonic()
-        (moved,) = self._penumbra.ask("failover", name, "--to", "target")["migrations"]
+        command = ["failover", name, "--to", "target"]
+        (moved,) = self._penumbra.ask(*command, refusal=True)["migrations"]
+        if not moved["moved"]:  # A write that was in flight at the loss can be at risk.
+            story.say(f"{name:<8}{moved['refusal']}")
+            command.append("--force")
+            (moved,) = self._penumbra.ask(*command)["migrations"]
         command_ms = 1000 * (time.monotonic() - begin)
-        story.say(f"{name:<8}{moved['from']} → {moved['to']}: `penumbra failover {name} --to target` took "
+        story.say(f"{name:<8}{moved['from']} → {moved['to']}: `penumbra {' '.join(command)}` took "
                   f"{command_ms:.0f} ms")
         app.tell_each("pause", [tenant])   # Its requests from before the failover end. No later one may fail.
         failed = app.ask("report")["tenants"][tenant]["errors"] - before["tenants"][tenant]["errors"]

@@ -162,6 +162,13 @@ test("a long at-risk list shows its full count and the command for the rest", ()
   assert.match(section.textContent, /^Writes at risk 1,200.*penumbra at-risk list acme$/);
 });
 
+test("an unsafe failover is shown, also if no key is known", () => {
+  const unsafe = migration({ health: health({ unsafe_failover: { at: "2026-11-22T16:00:00Z", why: "its verdict was unknown" } }) });
+  const section = rendered(AtRiskSection, { migration: unsafe, entries: [] });
+  assert.match(section.textContent, /The failover at 2026-11-22 16:00:00 UTC may have lost writes: its verdict was unknown/);
+  assert.deepEqual([textsOf(section, "button"), textsOf(section, "table")], [["Clear the list…"], []]);
+});
+
 test("only an operator can clear the at-risk list", () => {
   assert.deepEqual([true, false].map((isOperator) => textsOf(atRisk(1, [entry(1)], { isOperator }), "button")), [["Clear the list…"], []]);
 });

@@ -851,6 +851,43 @@ TEST_F(AdminTest, ARestLeavesNothingToTheDefaultPhase) {
     EXPECT_EQ(ask("POST", "/v1/failover", failover).status, 503u) << "as the command itself";
 }
 
+TEST_F(AdminTest, AConfirmationDoesNotReverseTheSwitchOfAColleague) {
+    const auto* path = "/v1/migrations/acme/switch";
+    ask("POST", "/v1/migrations", R"({"name": "acme", "tenants": ["acme"]})");
+    ask("POST", path, R"({"to": "shadow_async"})");
+    const auto shown = ask("POST", path, R"({"to": "shadow_sync", "dry_run": true})").json.at("expect");
+    for (const auto* to : {"shadow_sync", "target_primary"})
+        ask("POST", path, fmt::format(R"({{"to": "{}", "force": true, "reason": "a colleague"}})", to));
+    const auto confirm = [&](const std::string& target, json::object body) {
+        body["expect"] = shown;
+        const auto answer = ask("POST", target, json::serialize(body));
+        EXPECT_EQ(answer.status, 409u) << target;
+        EXPECT_THAT(answer.body, HasSubstr("it was in shadow_async, and is now in target_primary")) << target;
+    };
+    confirm(path, {{"to", "shadow_sync"}, {"force", true}, {"reason", "an old dialog"}});
+    confirm("/v1/migrations/acme/cancel", {{"force", true}, {"reason", "an old dialog"}});
+    confirm("/v1/migrations/acme/verify", {{"discard_newer", true}});
+    confirm("/v1/migrations/acme/set-aside/drop", {{"all", true}, {"confirm", "acme"}});
+    confirm("/v1/rollouts", {{"migrations", json::array{"acme"}}});
+    confirm("/v1/failover", {{"to", "source"}, {"all", true}, {"force", true}});
+    EXPECT_EQ(ask("GET", "/v1/migrations/acme").json.at("phase"), "target_primary");
+    for (const auto* wrong : {R"({"acme": 1})", R"({"acme": {"verdict": "fine"}})", R"({"acme": {"epoch": 1}})", "[]"})
+        EXPECT_EQ(ask("POST", "/v1/migrations/acme/reverse", fmt::format(R"({{"expect": {}}})", wrong)).status, 400u);
+}
+
+TEST_F(AdminTest, AConfirmedForcePassesOnlyTheGatesThatWereShown) {
+    const auto* path = "/v1/migrations/acme/switch";
+    ask("POST", "/v1/migrations", R"({"name": "acme", "tenants": ["acme"]})");
+    ask("POST", path, R"({"to": "shadow_async"})");
+    const auto shown = ask("POST", path, R"({"to": "shadow_sync", "dry_run": true})").json.at("expect");
+    const auto forced =
+        json::serialize(json::object{{"to", "shadow_sync"}, {"force", true}, {"reason", "x"}, {"expect", shown}});
+    on_control([&] { return set_down(world_.get(), false, true); });
+    EXPECT_THAT(ask("POST", path, forced).body, HasSubstr("another gate has closed: clusters_reachable"));
+    on_control([&] { return set_down(world_.get(), false, false); });
+    EXPECT_EQ(ask("POST", path, forced).status, 200u);
+}
+
 TEST_F(AdminTest, ADryRunIsTheDecisionWithoutTheEffect) {
     ask("POST", "/v1/migrations", R"({"name": "acme", "tenants": ["acme"]})");
     const auto dry = R"({"dry_run": true})";

@@ -333,6 +333,22 @@ TEST(Cli, OnATerminalCompleteWantsTheNameTyped) {
     EXPECT_EQ(server.asked().size(), 1u) << "a script is not asked";
 }
 
+TEST(Cli, CompleteOnATerminalSendsOnlyWhatWasConfirmed) {
+    const auto bodies = [](const char* gate_is_open) {
+        FakeServer server(always(fmt::format(
+            R"({{"name": "acme", "gates": [{{"passed": {}}}], "expect": {{"acme": {{"phase": "target_primary"}}}}}})",
+            gate_is_open)));
+        std::istringstream input("acme\n");
+        auto around = quick();
+        around.terminal.input_is_terminal = true;
+        around.input = &input;
+        run_at(server, {"complete", "acme"}, around);
+        return server.asked();
+    };
+    EXPECT_THAT(bodies("true").at(1).body, HasSubstr(R"("expect":{"acme":{"phase":"target_primary"}})"));
+    EXPECT_EQ(bodies("false").size(), 1U) << "the gate may have opened since the dry run";
+}
+
 TEST(Cli, FinishSaysWhatIsLeftAndEndsWithOne) {
     FakeServer left(always(
         R"({"can_go": false, "served_without_source": false, "next": "move or delete what is left, then ask again",

@@ -22,13 +22,21 @@ Task<void> add_migration(World* w, std::string name, Phase phase) {
 }
 
 /// The verdicts, or the error.
-Task<std::string> fail_over(World* w, Side to, std::string pattern = "*", bool dry_run = false) {
-    const FailoverOrder order{to, {std::move(pattern)}, dry_run};
+Task<std::string> verdicts_of(World* w, FailoverOrder order) {
     const auto report = co_await w->coordinator->failover().run(order);
     if (!report) co_return report.error().what;
     std::string verdicts;
     for (const auto& item : report.value().items) verdicts.append(to_string(item.verdict)).append(" ");
     co_return verdicts;
+}
+
+Task<std::string> fail_over(World* w, Side to, std::string pattern = "*", bool dry_run = false) {
+    return verdicts_of(w, {to, {std::move(pattern)}, dry_run});
+}
+
+/// Fails all migrations over to the target.
+Task<std::string> force_failover(World* w, Expectation expectation = std::nullopt) {
+    return verdicts_of(w, {.force = true, .expectation = std::move(expectation)});
 }
 
 Task<void> moves_only_whole_tenants(World& w) {
@@ -115,7 +123,7 @@ Task<void> refills_a_rebuilt_source(World& w) {
     co_await add_migration(&w, "a", Phase::shadow_sync);
     w.source.down = true;
     w.source.replacement.emplace_back("new");
-    const ClusterOrder order{Side::source};
+    const ClusterOrder order{.cluster = Side::source, .force = true, .reason = "the other tenants have no rows"};
     auto adopted = co_await w.coordinator->lifecycle().adopt(order);
     EXPECT_FALSE(adopted) << "it is still a primary";
     co_await fail_over(&w, Side::target);
@@ -207,12 +215,54 @@ Task<void> verdicts_change_during_the_pause(World& w) {
     };
     const auto verdicts = co_await fail_over(&w, Side::target);
     EXPECT_EQ(verdicts, "unknown not_copied ");
-    EXPECT_EQ(w.migration("a").phase, Phase::target_primary);
+    EXPECT_EQ(w.migration("a").phase, Phase::shadow_sync);
+    EXPECT_TRUE(w.data_plane.paused.empty());
     EXPECT_EQ(w.migration("b").phase, Phase::shadow_sync);
 }
 
 TEST(Failover, AManualOneGoesByTheVerdictsAtItsDecision) {
     testing::in_world(verdicts_change_during_the_pause);
+}
+
+Task<void> forces_only_what_was_shown(World& w) {
+    co_await add_migration(&w, "a", Phase::shadow_sync);
+    co_await add_migration(&w, "b", Phase::shadow_sync);
+    co_await add_migration(&w, "unseen", Phase::shadow_sync);
+    w.source.down = true;
+    w.work.waits = true;
+    w.coordinator->book().note(w.migration("a").id, event::WritesLost{"a loss"});
+    w.data_plane.on_next_pause = [&w] { w.coordinator->book().note(w.migration("b").id, event::WritesLost{"a loss"}); };
+    const Situations shown{{"a", {Phase::shadow_sync, FailoverVerdict::unknown}},
+                           {"b", {Phase::shadow_sync, FailoverVerdict::safe}}};
+    const auto verdicts = co_await force_failover(&w, shown);
+    EXPECT_EQ(verdicts, "unknown unknown safe ");
+    EXPECT_EQ(w.migration("a").phase, Phase::target_primary);
+    EXPECT_THAT(w.migration("a").unsafe_failover.value_or({}).why, ::testing::HasSubstr("a loss"));
+    EXPECT_EQ(w.migration("b").phase, Phase::shadow_sync);
+    EXPECT_FALSE(w.migration("b").unsafe_failover);
+    EXPECT_EQ(w.migration("unseen").phase, Phase::shadow_sync);
+}
+
+TEST(Failover, ForceCoversOnlyTheVerdictsThatWereShown) {
+    testing::in_world(forces_only_what_was_shown);
+}
+
+Task<void> dies_after_an_unsafe_decision(World& w) {
+    co_await add_migration(&w, "a", Phase::shadow_sync);
+    const auto id = w.migration("a").id;
+    co_await w.stop();
+    const FailoverRecord record{.scopes = {id}, .at = 1, .risks = {{id, "a gate was closed"}}};
+    EXPECT_TRUE(StateStore::open(w.place).value().set_failover(record));
+    const auto started = co_await w.start();
+    EXPECT_TRUE(started);
+    EXPECT_TRUE(w.migration("a").unsafe_failover);
+    const auto entries = co_await w.coordinator->audit("a", 100);
+    const auto reports_loss = [](const AuditEntry& entry) { return entry.reason.contains("may have lost writes"); };
+    EXPECT_TRUE(entries && std::ranges::any_of(*entries, reports_loss));
+}
+
+TEST(Failover, AnUnsafeOneIsMarkedAlthoughTheProcessDiesAfterTheDecision) {
+    testing::in_world(dies_after_an_unsafe_decision);
 }
 
 Task<void> waits_for_an_ordinary_change(World& w) {

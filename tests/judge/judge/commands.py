@@ -99,14 +99,18 @@ class Operator:
         eventually(lambda: self._status()["clusters"][side]["state"] == "up", f"the {side} is up", 60)
 
     def fail_over(self, survivor: str, left_out: Collection[str]) -> None:
-        """A refusal is not legal here. Returns when the pending writes are applied."""
+        """Forces what the server refuses for its verdict. Returns when the pending writes are applied."""
         self.wait_until_up(survivor)
         self.target_may_answer |= survivor == "target"
         names = [each.name for each in self.migrations if each.exists and each.name not in left_out]
         chosen = {"migrations": names} if left_out else {"all": True}
         status, answer = self._process.ask("POST", "/v1/failover", {"to": survivor, **chosen})
+        reports = [answer]
+        if answer.get("force_command"):
+            status, answer = self._process.ask("POST", "/v1/failover", {"to": survivor, "force": True, **chosen})
+            reports.append(answer)
         assert status == 200, f"the failover to the {survivor} was refused: {answer}"
-        moved = {each["name"]: each["verdict"] for each in answer["migrations"] if each["moved"]}
+        moved = {each["name"]: each["verdict"] for report in reports for each in report["migrations"] if each["moved"]}
         self._report.note(f"failover to the {survivor}: {moved}", subject="all")
         self._report.figures["migrations that failed over"] += len(moved)
         self._report.figures.update(f"failovers to the {survivor} as {verdict}" for verdict in moved.values())

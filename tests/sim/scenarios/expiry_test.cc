@@ -558,7 +558,8 @@ TEST(Expiry, RetireWaitsForCopiedLocksOrNamesThem) {
         EXPECT_THAT(refused.errors, named);
         world.site(Side::source).kill_all();
         std::this_thread::sleep_for(Seconds(5));  // The failure detector reports it.
-        const auto retired = world.command({"cluster", "retire", "source"});
+        EXPECT_THAT(world.command({"cluster", "retire", "source"}).errors, named);
+        const auto retired = world.command({"cluster", "retire", "source", "--force", "--reason", "it is lost"});
         EXPECT_TRUE(retired.succeeded());
         EXPECT_THAT(retired.output, named);
     });

@@ -63,7 +63,7 @@ TEST(Standby, ARoleThatOnlyThePrimaryHasIsNamedAndStopsTheAutomaticFailover) {
         std::this_thread::sleep_for(Seconds(60));
         EXPECT_EQ(scenario.migration("acme").phase, Phase::shadow_sync);
         EXPECT_THAT(failover_verdict(scenario, "acme"), AllOf(HasSubstr("unknown: "), HasSubstr("billing cannot")));
-        succeed(world, {"failover", "acme", "--to", "target"});
+        succeed(world, {"failover", "acme", "--to", "target", "--force"});
         EXPECT_EQ(scenario.migration("acme").phase, Phase::target_primary);
     });
 }

@@ -68,6 +68,49 @@ TEST(Failover, ShowsTheVerdictsBesideAnError) {
                 HasSubstr("Error: the disk is full\n1 of 2 migrations failed over to the source in 3 ms: 1 unknown"));
 }
 
+constexpr const char* kRefusedFailover = R"({"to": "source", "error": {"message": "acme requires --force"},
+ "force_command": "penumbra failover acme --to source --force", "expect": {"acme": {"verdict": "unknown"}},
+ "migrations": [{"name": "acme", "verdict": "unknown", "detail": "it lacks rows", "refusal": "acme requires --force"}]})";
+
+Ran fail_over_on_a_terminal(const FakeServer& server, const std::string& answer) {
+    std::istringstream typed(answer);
+    auto around = quick();
+    around.terminal.input_is_terminal = true;
+    around.input = &typed;
+    return run_at(server, {"failover", "acme", "--to", "source"}, around);
+}
+
+TEST(Failover, AScriptGetsTheCommandWithForce) {
+    FakeServer server(always(kRefusedFailover, 409));
+    const auto ran = run_at(server, {"failover", "acme", "--to", "source"});
+    EXPECT_EQ(ran.exit, Exit::refused);
+    EXPECT_THAT(ran.out, EndsWith("To accept that: penumbra failover acme --to source --force\n"));
+    run_at(server, {"failover", "acme", "--to", "source", "--force"});
+    ASSERT_EQ(server.asked().size(), 2U);
+    EXPECT_THAT(server.asked().at(1).body, EndsWith(R"("force":true})"));
+}
+
+TEST(Failover, ATerminalShowsTheLossAndForcesOnlyThat) {
+    const auto forced = failed_over(R"("verdict": "unknown", "served": true, "may_have_lost": "it lacks rows")");
+    FakeServer server(in_turn({{409, kRefusedFailover}, {200, forced}}));
+    const auto ran = fail_over_on_a_terminal(server, "yes\n");
+    EXPECT_EQ(ran.exit, Exit::done);
+    EXPECT_THAT(ran.err, HasSubstr("it lacks rows"));
+    EXPECT_THAT(ran.out, HasSubstr("the failover of 1 migration may have lost writes"));
+    EXPECT_THAT(server.asked().at(1).body, EndsWith(R"("force":true,"expect":{"acme":{"verdict":"unknown"}}})"));
+}
+
+TEST(Failover, ATerminalAsksOnceAndOnlyIfWritesMayBeLost) {
+    for (const auto* answer : {"", "\n", "no\nyes\n"}) {
+        FakeServer server(always(kRefusedFailover, 409));
+        EXPECT_EQ(fail_over_on_a_terminal(server, answer).exit, Exit::refused);
+        EXPECT_EQ(server.asked().size(), 1U);
+    }
+    FakeServer safe(always(failed_over(R"("verdict": "safe", "served": true)")));
+    EXPECT_EQ(fail_over_on_a_terminal(safe, "").err, "");
+    EXPECT_EQ(safe.asked().size(), 1U);
+}
+
 TEST(Failover, AnAmbiguousCommandLineSendsNothing) {
     FakeServer server(always("{}"));
     const std::vector<std::vector<std::string>> wrong{{"failover", "--to", "target"},
@@ -101,7 +144,7 @@ TEST(AtRisk, ListsEveryPageAndEscapesKeys) {
     EXPECT_THAT(ran.out, HasSubstr("ks.u  all rows\n"));
     EXPECT_THAT(ran.out, HasSubstr("\n        A;\n        B;\n\n2 writes may be missing"));
     EXPECT_EQ(lines_of(server).at(2), "GET /v1/at-risk?after=9&migration=a%26b");
-    EXPECT_EQ(run_at(server, {"at-risk", "list", "-o", "json"}).out, "{\"at_risk\":[]}\n");
+    EXPECT_EQ(run_at(server, {"at-risk", "list", "-o", "json"}).out, "{\"at_risk\":[],\"failovers\":[]}\n");
 }
 
 TEST(AtRisk, DropsOneMigrationOrAll) {
@@ -120,8 +163,17 @@ TEST(ClusterVerbs, AScriptIsNotAsked) {
     EXPECT_EQ(server.asked().at(0).body, R"({"dry_run":false,"force":true,"reason":"rebuilt"})");
 }
 
+TEST(ClusterVerbs, ADryRunFailsAtAClosedGate) {
+    const FakeServer server(always(R"({"dry_run": true, "obstacles": ["acme: source_compared: it is down"]})"));
+    const auto ran = run_at(server, {"cluster", "retire", "source", "--dry-run"});
+    EXPECT_EQ(ran.exit, Exit::refused);
+    EXPECT_THAT(ran.out, HasSubstr("It requires --force: acme: source_compared"));
+    EXPECT_EQ(run_at(server, {"cluster", "retire", "source", "--dry-run", "--force", "--reason", "x"}).exit,
+              Exit::done);
+}
+
 TEST(ClusterVerbs, ATerminalUserMustTypeTheCluster) {
-    FakeServer server(always("{}"));
+    FakeServer server(always(R"({"expect": {}})"));
     std::istringstream typed("yes\ntarget\n");
     auto around = quick();
     around.terminal.input_is_terminal = true;
@@ -130,7 +182,7 @@ TEST(ClusterVerbs, ATerminalUserMustTypeTheCluster) {
     ASSERT_EQ(server.asked().size(), 1U);
     EXPECT_EQ(server.asked().at(0).body, R"({"dry_run":true})");
     EXPECT_EQ(run_at(server, {"cluster", "retire", "target"}, around).exit, Exit::done);
-    EXPECT_EQ(server.asked().at(2).body, R"({"dry_run":false})");
+    EXPECT_EQ(server.asked().at(2).body, R"({"dry_run":false,"expect":{}})");
 }
 
 }  // namespace
