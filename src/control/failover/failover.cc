@@ -175,9 +175,15 @@ FailoverReport::Item Failover::assess(const Migration& migration, Side to, const
 }
 
 FailoverReport::Item Failover::judge(const Migration& migration, const FailoverOrder& order,
-                                     const std::vector<NewRight>& gained) const {
+                                     const std::vector<NewRight>& gained, bool has_failed_sample) const {
     auto item = assess(migration, order.to, gained);
     if (!item.can_move()) return item;
+    if (has_failed_sample && item.verdict < FailoverVerdict::unknown) {
+        item.verdict = FailoverVerdict::unknown;
+        item.detail = fmt::format("the {} could not be compared with the primary", routing::to_string(order.to));
+        item.closed_gates.emplace(to_string(MoveGate::in_step));
+        item.risk = risk_of(item, health_.of(migration));
+    }
     if (const auto holds = check_expectation(order.expectation, migration.name, item.situation()); !holds) {
         item.refusal = holds.error().what;
     } else if (requires_force(item.verdict) && !order.force) {
@@ -235,16 +241,19 @@ Task<Result<FailoverReport>> Failover::run(FailoverOrder order) {
                                                       routing::to_string(order.to), to_string(state)));
     co_await restarts_.check(order.to, kRestartPatience);
     const auto sampled = co_await sample(&order);
+    // The proof stands if the sample has only run out of its short time, or if the primary is in trouble itself.
+    const auto primary = with_.cluster(routing::other(order.to)).status();
+    const bool has_failed_sample =
+        !sampled && sampled.error().code != Errc::timeout && primary.nodes_up == primary.nodes;
     const auto gained = co_await refresh_(order.to, order.dry_run);
     CO_TRY(const auto chosen, select(order.names));
     FailoverReport report;
     Scopes moving;
     std::map<ScopeId, std::uint64_t> listed_before;
     for (const auto id : chosen) {
-        report.items.push_back(judge(*book_.find(id), order, gained));
+        report.items.push_back(judge(*book_.find(id), order, gained, has_failed_sample));
         auto& item = report.items.back();
         if (item.can_move()) moving.push_back(id);
-        // The primary's own trouble is the usual cause, so the proof stands.
         if (item.verdict <= FailoverVerdict::unknown && !sampled)
             item.detail += "; the sample of its rows is incomplete: " + sampled.error().what;
         listed_before[id] = health_.of(*book_.find(id)).at_risk_listed;
@@ -256,11 +265,11 @@ Task<Result<FailoverReport>> Failover::run(FailoverOrder order) {
     }
 
     // The verdict that counts is the one at the decision, when the migration's requests are paused.
-    const MayMove may_move = [this, &report, &gained, &order](const Migration& migration) {
+    const MayMove may_move = [this, &report, &gained, &order, has_failed_sample](const Migration& migration) {
         // select() has sorted the items.
         const auto id_of = [](const FailoverReport::Item& item) { return item.before.id; };
         auto& known = *std::ranges::lower_bound(report.items, migration.id, {}, id_of);
-        auto now = judge(migration, order, gained);
+        auto now = judge(migration, order, gained, has_failed_sample);
         if (!now.can_move() || !now.risk.empty() || !known.risk.empty()) known = std::move(now);
         return known.can_move() ? std::optional(known.risk) : std::nullopt;
     };

@@ -106,9 +106,10 @@ class Failover {
     /// `gained` are the new rights that the survivor gives at present.
     FailoverReport::Item assess(const Migration& migration, routing::Side to,
                                 const std::vector<NewRight>& gained) const;
-    /// The same, with the refusal of a verdict that `order` does not cover.
+    /// The same, with the refusal of a verdict that `order` does not cover. `has_failed_sample`: the survivor is the
+    /// likely reason why its rows could not be sampled.
     FailoverReport::Item judge(const Migration& migration, const FailoverOrder& order,
-                               const std::vector<NewRight>& gained) const;
+                               const std::vector<NewRight>& gained, bool has_failed_sample) const;
     /// Gives the report its error, and audits that, if a migration was refused.
     Task<void> report_refusals(const FailoverOrder* order, FailoverReport* report);
     /// Looks for lost rows on the survivor, if the primary answers. An error means that the sample is incomplete.

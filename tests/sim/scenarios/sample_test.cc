@@ -548,6 +548,17 @@ TEST(Sample, ALargeTableAmongManyIsSampledDensely) {
     });
 }
 
+TEST(Sample, ADrillToAShadowThatRefusesTheSampleRequiresForce) {
+    Scenario::play({}, [](Scenario& scenario) {
+        Stock stock(scenario, 10);
+        stock.prove();
+        stock.target().cluster().refuse_statements_with("DISTINCT");
+        EXPECT_THAT(scenario.world().command({"failover", "acme", "--to", "target"}).output,
+                    HasSubstr("could not be compared"));
+        EXPECT_EQ(scenario.migration("acme").phase, routing::Phase::shadow_sync);
+    });
+}
+
 TEST(Sample, AFailoverSaysThatItsSampleIsIncomplete) {
     Scenario::play({}, [](Scenario& scenario) {
         Stock stock(scenario, 10);
