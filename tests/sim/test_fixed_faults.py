@@ -18,5 +18,5 @@ def test_the_round_is_clean(name):
     assert not new_violations(load_known(), report)
     # A round that skips one of its steps no longer tells its story.
     played = sum(count for figure, count in report.figures.items() if figure.startswith("step "))
-    assert played == len(steps)
+    assert played == len(steps), [line for line in report.runbook if line.endswith(" is not possible")]
     assert report.figures["reads judged"] > 0

@@ -95,7 +95,8 @@ Result<ResultSet> Session::execute(const Request& request, const std::vector<con
     if (took / (request.is_retried ? 2 : 1) > application_.longest_wait(began))
         application_.history.violate(
             {"long_wait", fmt::format("{} took {} ms", request.inlined(), took.count()), subject});
-    if (!result && may_fail == MayFail::no) judge_error(request, result.error(), partitions, began);
+    if (!result && may_fail == MayFail::no && !tolerates_errors_)
+        judge_error(request, result.error(), partitions, began);
     if (result && request.is_read() && is_below_quorum(request.consistency) && !application_.was_calm(began))
         return fail(Errc::unavailable, "a fault began, so a read below a quorum may be stale");
     for (const auto* partition : partitions) {

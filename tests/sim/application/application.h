@@ -97,6 +97,8 @@ class Session {
           client_(std::move(contact_points), login_) {}
 
     void use(std::size_t contact_point) { client_.use(contact_point); }
+    /// From now on, no error of this session is a violation. Its answers are still judged.
+    void tolerate_errors() { tolerates_errors_ = true; }
 
     /// Sends any request that the features allow.
     void send_random(Dice& dice);
@@ -141,6 +143,7 @@ class Session {
     const Login* login_;
     std::size_t host_;
     Client client_;
+    bool tolerates_errors_ = false;
 };
 
 }  // namespace penumbra::sim::rounds

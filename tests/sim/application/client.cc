@@ -49,7 +49,10 @@ bool is_refusal(const Error& error) {
 }
 
 bool had_no_effect(const Error& error) {
-    return error.code == Errc::unavailable || is_refusal(error) || has_code(error, cql::ErrorCode::is_bootstrapping);
+    const bool is_closed =
+        has_code(error, cql::ErrorCode::overloaded) && error.what.contains("another state of Penumbra");
+    return error.code == Errc::unavailable || is_refusal(error) || is_closed ||
+           has_code(error, cql::ErrorCode::is_bootstrapping);
 }
 
 void Client::use(std::size_t contact_point) {
@@ -104,7 +107,9 @@ Status Client::connect_to(const Endpoint& endpoint) {
     if (::connect(socket_, endpoint.raw(), endpoint.raw_size()) != 0) return fail(Errc::closed, "refused");
     if (login_) password_ = login_->password;
     Bytes startup;
-    cql::encode_startup(startup, {}, {{"CQL_VERSION", "3.0.0"}});
+    cql::StringPairs options{{"CQL_VERSION", "3.0.0"}};
+    if (!driver_.empty()) options.emplace_back("DRIVER_NAME", driver_);
+    cql::encode_startup(startup, {}, options);
     TRY(const auto answer, exchange(startup));
     if (!login_ || answer.header.opcode != cql::Opcode::authenticate) return cql::decode_ready(answer);
     const auto token = '\0' + login_->user + '\0' + login_->password;

@@ -41,9 +41,9 @@ class Client {
   public:
     static constexpr Seconds kTimeout{70};  ///< longer than any timeout of the proxy
 
-    /// Each new connection uses the present password of `login`.
-    explicit Client(std::vector<Endpoint> contact_points, const Login* login = nullptr)
-        : contact_points_(std::move(contact_points)), login_(login) {}
+    /// Each new connection uses the present password of `login`. `driver` is its DRIVER_NAME, if it has one.
+    explicit Client(std::vector<Endpoint> contact_points, const Login* login = nullptr, std::string_view driver = {})
+        : contact_points_(std::move(contact_points)), login_(login), driver_(driver) {}
     Client(const Client&) = delete;
     Client& operator=(const Client&) = delete;
     ~Client() { disconnect(); }
@@ -78,6 +78,7 @@ class Client {
 
     std::vector<Endpoint> contact_points_;
     const Login* login_;
+    std::string driver_;
     std::size_t current_ = 0;
     std::string password_;  ///< of the present connection
     int socket_ = -1;

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <map>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "base/clock.h"
@@ -11,6 +12,12 @@
 #include "sim/store/release.h"
 
 namespace penumbra::sim {
+
+/// `system_views.clients` omits a client with this DRIVER_NAME, so that a checker can connect unnoticed.
+inline constexpr std::string_view kHiddenDriver = "checker";
+/// Penumbra writes its record here every second. So that this changes no other request, these writes take none of the
+/// timeouts of time_out_writes(), count in no pending_writes(), and reach no observer's `on_change`.
+inline constexpr std::string_view kRecordKeyspace = "penumbra";
 
 struct ClusterOptions {
     std::string name = "simulated";

@@ -155,6 +155,11 @@ void Checkers::check() {
     }
 }
 
+void Checkers::check_without_view() {
+    check_processes();
+    check_answers();
+}
+
 void Checkers::check_processes() {
     for (const auto& process : Process::all()) {
         const auto status = process.exit_status();

@@ -17,6 +17,8 @@ class Checkers {
 
     /// Runs every check. No request of the application may be in flight.
     void check();
+    /// Runs the checks of the processes and of the answers.
+    void check_without_view();
 
   private:
     /// A background write that made a partition wrong on one cluster.

@@ -87,10 +87,15 @@ void Round::play() {
         play_drawn_steps();
     } else {
         for (const auto& drawn : *script_.steps) {
-            if (!has_failed() && drawn.step->is_possible(world_)) play_step(drawn);
+            if (is_over()) break;
+            if (drawn.step->is_possible(world_)) {
+                play_step(drawn);
+            } else {
+                world_.history.note(fmt::format("the step {}:{} is not possible", drawn.step->name, drawn.seed));
+            }
         }
     }
-    if (has_failed() || !recover()) return;
+    if (is_over() || !recover()) return;
 
     Dice dice(~script_.seed);
     await_replay();
@@ -104,9 +109,15 @@ void Round::play() {
 
 void Round::play_drawn_steps() {
     Dice own_dice(script_.seed ^ 0xADD5);
+    Dice feature_dice(script_.seed ^ 0xD1CE);
     std::vector<const Step*> enabled;
     std::vector<const Step*> inserted;
+    std::vector<const Step*> of_features;
     for (const auto& step : all_steps()) {
+        if (step.drawn_by) {
+            if (world_.features.has(*step.drawn_by)) of_features.push_back(&step);
+            continue;
+        }
         auto& dice = step.has_own_dice ? own_dice : dice_;
         if (dice.percent(percent_of(step, world_.features))) (step.has_own_dice ? inserted : enabled).push_back(&step);
     }
@@ -117,17 +128,21 @@ void Round::play_drawn_steps() {
         for (const auto* step : inserted) {
             if (own_dice.percent(step->weight)) play_new_step(*step, own_dice);
         }
+        for (const auto* step : of_features) {
+            if (feature_dice.percent(step->weight)) play_new_step(*step, feature_dice);
+        }
         play_new_step(*draw_step(world_, enabled, dice_), dice_);
         // Another command usually ends a paused job before a resume is drawn.
         const auto& resume = step_named("job_resume");
         if (resume.is_possible(world_) && dice_.percent(40)) play_new_step(resume, dice_);
         if (world_.retired) left = std::min(left, 5);  // Little is left to do with one cluster.
     }
+    if (world_.features.has(Feature::returning_site)) play_new_step(step_named("site_returns"), feature_dice);
     if (is_standby) play_new_step(step_named("primary_lost"), dice_);
 }
 
 void Round::play_new_step(const Step& step, Dice& dice) {
-    if (has_failed() || !step.is_possible(world_)) return;
+    if (is_over() || !step.is_possible(world_)) return;
     play_step(script_.steps->emplace_back(DrawnStep{&step, dice.next() % 1'000'000}));
 }
 
@@ -147,6 +162,7 @@ void Round::play_step(const DrawnStep& drawn) {
 
     if (drawn.step->traffic == Step::Traffic::runs) traffic_.start(traffic_dice);
     drawn.step->run(world_, dice);
+    if (world_.is_superseded) return checkers_.check_without_view();
     if (drawn.step->traffic == Step::Traffic::waits) traffic_.start(traffic_dice);
     traffic_.finish();
     if (is_healthy(world_)) world_.session.reset_excused(traffic_dice);
@@ -199,7 +215,8 @@ bool Round::adopt_rebuilt() {
     for (const auto side : routing::kSides) {
         if (world_.view.state_of(side) != "replaced") continue;
         fail_over(world_, {"failover", "--all", "--to", std::string(to_string(other(side)))});
-        if (!world_.command({"cluster", "adopt", std::string(to_string(side))}).succeeded()) return false;
+        const Words adoption{"cluster", "adopt", std::string(to_string(side))};
+        if (!force_if_asked(world_, adoption, world_.command(adoption)).succeeded()) return false;
         world_.disturbances.mark();
     }
     // An earlier `cluster adopt` may have failed before it created the schema.

@@ -33,6 +33,7 @@ class Round {
 
   private:
     bool has_failed() const { return world_.history.violation().has_value(); }
+    bool is_over() const { return has_failed() || world_.is_superseded; }
     void start();
     void show_hidden_ttls();
     void play_drawn_steps();

@@ -43,7 +43,8 @@ void fail_over_any(World& world, Dice& dice) {
 /// The cluster does not return: what it alone has is lost.
 void retire(World& world, Dice& dice) {
     const auto side = side_in(world, "down").value();
-    const auto retired = run_predicted(world, dice, {"cluster", "retire", std::string(to_string(side))});
+    const Words words{"cluster", "retire", std::string(to_string(side))};
+    const auto retired = force_if_asked(world, words, run_predicted(world, dice, words));
     if (!retired.succeeded()) return;
     for (auto* partition : world.application.tables.partitions()) {
         if (partition->has_ttl_named_in(retired.output)) world.excuse(*partition, "named_marker_ttl");
@@ -56,7 +57,8 @@ void retire(World& world, Dice& dice) {
 
 void adopt(World& world, Dice& dice) {
     const auto side = side_in(world, "replaced").value();
-    run_predicted(world, dice, {"cluster", "adopt", std::string(to_string(side))});
+    const Words words{"cluster", "adopt", std::string(to_string(side))};
+    force_if_asked(world, words, run_predicted(world, dice, words));
 }
 
 bool has_rejected(const MigrationView& migration) {

@@ -16,7 +16,8 @@ using routing::Side;
 
 bool is_shared(World& world) {
     const auto is_foreign = [&source = world.site(Side::source).cluster().catalog()](const auto& keyspace) {
-        return !is_system_keyspace(keyspace.first) && !source.keyspace(keyspace.first);
+        return !is_system_keyspace(keyspace.first) && keyspace.first != kRecordKeyspace &&
+               !source.keyspace(keyspace.first);
     };
     return world.features.has(Feature::renamed_keyspaces) ||
            std::ranges::any_of(world.site(Side::target).cluster().catalog().keyspaces, is_foreign);

@@ -239,15 +239,12 @@ void lose_state(World& world, Dice& dice) {
     start_again(world, dice, before);
 }
 
-bool survives_site_loss(const MigrationView& migration) {
-    return routing::waits_for_shadow(migration.phase) && migration.sync == "in_step" && migration.pending == 0;
-}
-
 /// Writes that are dated outside the shadowing may be exposed, and a rollout would outdate the backup.
 bool can_lose_site(World& world) {
     return is_settled(world) && !world.deployment.is_in_etcd() && world.disturbances.was_calm_since(elapsed()) &&
            !world.features.has(Feature::old_timestamps) && !world.features.has(Feature::future_timestamps) &&
-           !world.view.has_running_rollout() && std::ranges::any_of(world.view.migrations, survives_site_loss);
+           !world.view.has_running_rollout() &&
+           std::ranges::any_of(world.view.migrations, &MigrationView::survives_site_loss);
 }
 
 /// A cluster, the proxy and its disk go at once, while the application writes. The operator follows the runbook.
@@ -266,7 +263,7 @@ void lose_site(World& world, Dice& dice) {
     world.only_copies.clear();
     std::vector<Partition*> promised;
     for (auto* partition : world.application.tables.partitions()) {
-        if (const auto* const owner = world.owner_of(*partition); owner && survives_site_loss(*owner)) {
+        if (const auto* const owner = world.owner_of(*partition); owner && owner->survives_site_loss()) {
             promised.push_back(partition);
             // No cluster has these TTLs any more, as the status had warned.
             if (owner->primary() == lost && partition->has_ttl_named_in(owner->unknown_ttls))
@@ -279,7 +276,7 @@ void lose_site(World& world, Dice& dice) {
     world.command(state_command(world, "restore", {"--from", backup_file()}));
     world.deployment.start_all();
     std::this_thread::sleep_for(Seconds(5));
-    world.command({"failover", "--all", "--to", survivor});
+    world.command({"failover", "--all", "--to", survivor, "--force"});
     world.apply_remedies();  // No verdict after a restore is `safe`.
     // The first request may still use a connection to the lost host.
     if (!promised.empty()) world.session.read(*promised.front(), dice);

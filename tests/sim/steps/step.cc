@@ -56,6 +56,53 @@ CommandResult run_freeing_undo(World& world, const Words& words) {
     return result;
 }
 
+/// Returns whether a migration has stayed only because --force is missing.
+bool try_failover(World& world, const Words& words) {
+    // The new primary refuses reads of a view or an index until it has built it.
+    // Requests to a distant cluster may not end within the 300 ms that a drill gives them.
+    if (world.features.has(Feature::views) || world.round_trip > Nanos(0)) world.disturbances.mark();
+    const auto result = world.command(words);
+    // No read tells such a row from one whose write or deletion the primary has lost.
+    for (const auto& [partition, row] : std::exchange(world.strays_on_suspects, {})) {
+        const auto is_on = [&](routing::Side side) { return world.rows_on(side, *partition).contains(row); };
+        if (!std::ranges::all_of(routing::kSides, is_on)) world.excuse_gap(*partition, "stray_row_unverified");
+    }
+    boost::system::error_code malformed;
+    const auto answer = boost::json::parse(result.output, malformed);
+    const auto& verdicts = cli::list(answer, "migrations");
+    Words accepted_gaps;
+    bool was_warned = false;
+    for (const auto& one : verdicts) {
+        world.history.note(
+            fmt::format("    the verdict of {} is {}", cli::text(one, "name"), cli::text(one, "verdict")));
+        world.history.count("failover verdict " + cli::text(one, "verdict"));
+        if (!cli::truth(one, "moved") || cli::text(one, "verdict") != "unknown") continue;
+        was_warned = true;
+        for (const auto& obstacle : cli::list(one, "obstacles")) {
+            if (cli::text(obstacle, "gate") != "lifetimes_over") continue;
+            for (auto* partition : world.partitions_of(cli::text(one, "name"))) {
+                if (partition->has_ttl_named_in(cli::text(obstacle, "detail")))
+                    world.excuse(*partition, "named_marker_ttl");
+            }
+        }
+        // The other obstacles excuse no row.
+        const auto is_about_rows = [](const auto& obstacle) { return cli::text(obstacle, "gate") == "ttls_known"; };
+        if (cli::text(one, "sync") == "unknown" || std::ranges::any_of(cli::list(one, "obstacles"), is_about_rows))
+            accepted_gaps.push_back(cli::text(one, "name"));
+    }
+    // Without an answer, a forced failover may have happened all the same.
+    const bool may_have_moved = verdicts.empty() && std::ranges::contains(words, "--force");
+    for (const auto& migration : world.view.migrations) {
+        if (may_have_moved && migration.sync == "unknown") accepted_gaps.push_back(migration.name);
+    }
+    // The operator does not rely on a shadow that is not safe, and gives it what it lacks.
+    if (was_warned || !accepted_gaps.empty()) world.apply_remedies();
+    for (const auto& name : accepted_gaps) {
+        for (auto* partition : world.partitions_of(name)) world.excuse_gap(*partition, "failover_to_unknown");
+    }
+    return !cli::text_or_empty(answer, "force_command").empty();
+}
+
 }  // namespace
 
 const Steps& all_steps() {
@@ -71,6 +118,7 @@ const Steps& all_steps() {
         for (const auto& part : {role_steps(), node_steps(), option_steps(), clock_steps()}) add(part, frequent);
         add(one_sided_steps(), frequent);
         add(standby_steps(), never);
+        for (const auto& part : {second_state_steps(), bypass_steps()}) add(part, drawn);
         return all;
     }();
     return steps;
@@ -144,52 +192,20 @@ void leave_writes_pending(World& world, Dice& dice, const MigrationView& migrati
     world.disturbances.mark(to_string(shadow));
 }
 
-void fail_over(World& world, Words words) {
-    words.insert(words.end(), {"-o", "json"});
-    // The new primary refuses reads of a view or an index until it has built it.
-    // Requests to a distant cluster may not end within the 300 ms that a drill gives them.
-    if (world.features.has(Feature::views) || world.round_trip > Nanos(0)) world.disturbances.mark();
-    const auto result = world.command(words);
-    // No read tells such a row from one whose write or deletion the primary has lost.
-    for (const auto& [partition, row] : std::exchange(world.strays_on_suspects, {})) {
-        const auto is_on = [&](routing::Side side) { return world.rows_on(side, *partition).contains(row); };
-        if (!std::ranges::all_of(routing::kSides, is_on)) world.excuse_gap(*partition, "stray_row_unverified");
-    }
-    boost::system::error_code malformed;
-    const auto answer = boost::json::parse(result.output, malformed);
-    const auto& verdicts = cli::list(answer, "migrations");
-    Words accepted_gaps;
-    bool was_warned = false;
-    for (const auto& one : verdicts) {
-        world.history.note(
-            fmt::format("    the verdict of {} is {}", cli::text(one, "name"), cli::text(one, "verdict")));
-        world.history.count("failover verdict " + cli::text(one, "verdict"));
-        if (!cli::truth(one, "moved") || cli::text(one, "verdict") != "unknown") continue;
-        was_warned = true;
-        for (const auto& obstacle : cli::list(one, "obstacles")) {
-            if (cli::text(obstacle, "gate") != "lifetimes_over") continue;
-            for (auto* partition : world.partitions_of(cli::text(one, "name"))) {
-                if (partition->has_ttl_named_in(cli::text(obstacle, "detail")))
-                    world.excuse(*partition, "named_marker_ttl");
-            }
-        }
-        // The other obstacles excuse no row.
-        const auto is_about_rows = [](const auto& obstacle) { return cli::text(obstacle, "gate") == "ttls_known"; };
-        if (cli::text(one, "sync") == "unknown" || std::ranges::any_of(cli::list(one, "obstacles"), is_about_rows))
-            accepted_gaps.push_back(cli::text(one, "name"));
-    }
-    // Without an answer, the failover may have happened all the same.
-    for (const auto& migration : world.view.migrations) {
-        if (verdicts.empty() && migration.sync == "unknown") accepted_gaps.push_back(migration.name);
-    }
-    // The operator does not rely on a shadow that is not safe, and gives it what it lacks.
-    if (was_warned || !accepted_gaps.empty()) world.apply_remedies();
-    for (const auto& name : accepted_gaps) {
-        for (auto* partition : world.partitions_of(name)) world.excuse_gap(*partition, "failover_to_unknown");
-    }
+CommandResult force_if_asked(World& world, Words words, CommandResult first) {
+    if (first.succeeded() || !first.errors.contains("--force")) return first;
+    words.insert(words.end(), {"--force", "--reason", "the cluster is lost"});
+    return world.command(words);
 }
 
-std::string follow_advice(World& world, const MigrationView& migration) {
+void fail_over(World& world, Words words, IfUnsafe if_unsafe) {
+    words.insert(words.end(), {"-o", "json"});
+    if (!try_failover(world, words) || if_unsafe == IfUnsafe::give_up) return;
+    words.emplace_back("--force");
+    try_failover(world, words);
+}
+
+std::string follow_advice(World& world, MigrationView migration) {
     auto words = command_at(migration.next_command);
     // After the loss of a site, the operator confirms the phase that the backup has.
     std::ranges::replace(words, std::string("PHASE"), std::string(to_string(migration.phase)));
@@ -200,6 +216,12 @@ std::string follow_advice(World& world, const MigrationView& migration) {
     auto result = run_freeing_undo(world, words);
     // A list asks for a decision.
     if (words[0] == "at-risk") result = world.command({"at-risk", "drop", migration.name});
+    // The warning of a forced failover leaves nothing to decide, so the operator goes on to the next advice.
+    if (words[0] == "at-risk" && migration.at_risk_listed == 0 && result.succeeded() && world.refresh()) {
+        const auto* const now = world.view.find(migration.name);
+        if (now && !now->next_command.empty() && now->next_command != migration.next_command)
+            return follow_advice(world, *now);
+    }
     if (words[0] == "rejected" && result.output.find("`penumbra rejected drop`") != std::string::npos) {
         world.explain_differences();
         result = world.command({"rejected", "drop", migration.name, "--all", "--confirm", migration.name});

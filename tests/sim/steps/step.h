@@ -32,6 +32,8 @@ struct Step {
     /// Other dice draw it, so a round that does not play it is the same as without it. Its weight is then its chance,
     /// in percent, before each other step.
     bool has_own_dice = false;
+    /// Only rounds with this feature draw it, and they use further dice. Its weight is as with `has_own_dice`.
+    std::optional<Feature> drawn_by = {};
 };
 
 using Steps = std::vector<Step>;
@@ -49,11 +51,18 @@ Steps node_steps();
 Steps option_steps();
 Steps clock_steps();
 Steps one_sided_steps();
+Steps second_state_steps();
+Steps bypass_steps();
 /// No round draws these. They begin and end the steps of a standby.
 Steps standby_steps();
 
 inline Step with_own_dice(Step step) {
     step.has_own_dice = true;
+    return step;
+}
+
+inline Step of_feature(Feature feature, Step step) {
+    step.drawn_by = feature;
     return step;
 }
 
@@ -80,10 +89,14 @@ std::optional<MigrationView> pick_migration(World& world, Dice& dice, const Migr
 CommandResult run_predicted(World& world, Dice& dice, Words words);
 /// The application writes while the shadow is unreachable for a moment. Returns before the replay begins.
 void leave_writes_pending(World& world, Dice& dice, const MigrationView& migration);
+/// Repeats a command with --force if its refusal asks for that. Returns the last result.
+CommandResult force_if_asked(World& world, Words words, CommandResult first);
+/// What the operator does if a failover requires --force.
+enum class IfUnsafe : std::uint8_t { force, give_up };
 /// Runs `penumbra failover`. The partitions of a migration that moves as `unknown` are excused.
-void fail_over(World& world, Words words);
+void fail_over(World& world, Words words, IfUnsafe if_unsafe = IfUnsafe::force);
 /// Runs a command that Penumbra has advised, and the commands that its output advises in turn. Returns what
 /// the first one printed.
-std::string follow_advice(World& world, const MigrationView& migration);
+std::string follow_advice(World& world, MigrationView migration);
 
 }  // namespace penumbra::sim::rounds

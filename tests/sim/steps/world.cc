@@ -43,8 +43,10 @@ Words flags_of(const Features& features, Dice& dice, const Site& source, const S
     set("--hold-timeout", seconds(kHoldTimeout));
     set("--late-writes", seconds(kLateWrites));
     set("--unmergeable-reads", "refuse");
-    set("--expected-clients", "*");
-    set("--verify.standby-rows-per-second", "0");
+    if (!features.has_outsiders()) {
+        set("--expected-clients", "*");
+        set("--verify.standby-rows-per-second", "0");
+    }
     set("--log-format", "text");
     set("--shards", dice.pick({"1", "1", "2"}));
     if (features.has(Feature::routes)) {
@@ -243,7 +245,7 @@ bool World::succeeds_directly(const Partition& partition, const Request& request
     twin.text = site(side).cluster().with_own_names(twin.text);
     history.count("errors compared with a direct client");
     const auto nodes = site(side).responsive_nodes();
-    if (nodes.empty() || !Client(nodes, login).execute(twin)) return false;
+    if (nodes.empty() || !Client(nodes, login, kHiddenDriver).execute(twin)) return false;
     // The direct request comes later, and may have met a replica that was still down for the first one.
     const bool needs_all =
         request.consistency == cql::Consistency::all || request.consistency == cql::Consistency::three;
@@ -325,7 +327,7 @@ bool World::excuse_writes_at_risk() {
     return true;
 }
 
-CommandResult World::command(const Words& words, Nanos patience) {
+CommandResult World::command(const Words& words, Nanos patience, const Deployment::Proxy* proxy) {
     const bool is_dry_run = std::ranges::find(words, "--dry-run") != words.end();
     const bool retries = words[0] == "rejected" && words.at(1) == "retry";
     const bool may_repair =
@@ -340,7 +342,7 @@ CommandResult World::command(const Words& words, Nanos patience) {
         for (const auto* partition : partitions_of(words.at(1))) ever_differed.insert(partition);
     }
     CommandResult result;
-    const auto run = [&] { result = deployment.run(words, patience); };
+    const auto run = [&] { result = deployment.run(words, patience, proxy); };
     if (words[0] == "roles" && words.at(1) == "copy" && !is_dry_run) {
         habits.copy_roles(*this, run);
     } else {
@@ -351,7 +353,7 @@ CommandResult World::command(const Words& words, Nanos patience) {
     const auto* const verdict = result.succeeded() ? "accepted" : result.status ? "refused" : "interrupted";
     const auto said = result.errors.empty() ? result.output : result.errors;
     history.note(
-        fmt::format("$ penumbra {}{}", fmt::join(words, " "),
+        fmt::format("{}$ penumbra {}{}", proxy ? proxy->host.name() : "", fmt::join(words, " "),
                     result.succeeded() ? "" : fmt::format("    # {}: {}", verdict, abbreviated(one_line(said), 160))));
     if (!is_dry_run) history.count(fmt::format("command {}: {}", verb_of(words), verdict));
     if (result.status == 2) throw std::logic_error(fmt::format("wrong usage: {}: {}", fmt::join(words, " "), said));

@@ -69,8 +69,8 @@ class World {
     void supervise();
     /// Asks Penumbra for its view. Returns false, and keeps the old one, if it does not answer.
     bool refresh();
-    /// Runs a command of the operator, notes it and counts it.
-    CommandResult command(const Words& words, Nanos patience = Seconds(40));
+    /// Runs a command of the operator, notes it and counts it. `proxy` is as in Deployment::run().
+    CommandResult command(const Words& words, Nanos patience = Seconds(40), const Deployment::Proxy* proxy = nullptr);
     /// Puts that round trip between all proxies and a cluster.
     void set_distance(routing::Side side, Nanos distance);
     /// Applies a function of sim/os/network.h to the links between all proxies and a cluster.
@@ -126,6 +126,7 @@ class World {
     int migrations_created = 0;
     bool has_backup = false;
     std::optional<routing::Side> retired;
+    bool is_superseded = false;      ///< another site has taken the deployment's tables, so the round ends
     std::optional<Nanos> thawed_at;  ///< the end of a proxy's last long freeze
     std::set<routing::Side> rebuilt;
     bool has_lost_tombstones = false;  ///< a cluster has returned without its last writes

@@ -18,6 +18,7 @@ namespace penumbra::sim::rounds {
 namespace {
 
 constexpr const char* kToken = "the-operators-token";
+constexpr Seconds kLongestStart{45};
 
 std::string tokens_file() {
     return Host::current().directory() / "tokens.yaml";
@@ -41,6 +42,13 @@ std::optional<std::string> fetch(const Deployment::Proxy& proxy, const std::stri
                                 Deadline::in(Clock::system(), Seconds(10)));
     if (!response || response.value().status != 200) return std::nullopt;
     return std::move(response.value().body);
+}
+
+void await_start(const Deployment::Proxy& proxy, Deadline by) {
+    for (Millis pause(20); proxy.is_running() && !by.passed(Clock::system().now()) && !fetch(proxy, "/livez");) {
+        std::this_thread::sleep_for(pause);
+        pause = std::min(2 * pause, Millis(1000));
+    }
 }
 
 }  // namespace
@@ -96,19 +104,29 @@ void Deployment::change_live_config(Dice dice) const {
 std::vector<Endpoint> Deployment::contact_points() const {
     std::vector<Endpoint> points;
     points.reserve(proxies_.size());
-    for (const auto& proxy : proxies_) points.push_back(Endpoint::parse(proxy.host.address(), 9042).value());
+    for (const auto& proxy : proxies_) points.push_back(contact_point_of(proxy));
     return points;
 }
 
+Endpoint Deployment::contact_point_of(const Proxy& proxy) {
+    return Endpoint::parse(proxy.host.address(), 9042).value();
+}
+
+Deployment::Proxy& Deployment::second() {
+    if (!second_) second_ = Proxy{Host::add("second-proxy", "10.0.4.1")};
+    return *second_;
+}
+
 Words Deployment::state_flags(const Proxy& proxy) const {
-    if (is_in_etcd_) return {"--state", etcd_place(), "--data", directory_of(proxy)};
+    if (is_in_etcd_ && !is_second(proxy)) return {"--state", etcd_place(), "--data", directory_of(proxy)};
     return {"--state", directory_of(proxy)};
 }
 
 void Deployment::launch(Proxy& proxy, const Words& more_flags) {
     const auto& address = proxy.host.address();
     Words words{"serve", "--listen", address + ":9042", "--admin", admin_of(proxy), "--admin-tokens", tokens_file()};
-    if (is_fleet()) words.insert(words.end(), {"--fleet-address", address, "--proxies", "10.0.0.1,10.0.0.2,10.0.0.3"});
+    if (is_fleet() && !is_second(proxy))
+        words.insert(words.end(), {"--fleet-address", address, "--proxies", "10.0.0.1,10.0.0.2,10.0.0.3"});
     if (&proxy == &worker_) words.insert(words.end(), {"--worker", "true"});
     for (const auto& part : {state_flags(proxy), flags_, more_flags})
         words.insert(words.end(), part.begin(), part.end());
@@ -116,17 +134,17 @@ void Deployment::launch(Proxy& proxy, const Words& more_flags) {
     proxy.is_wanted = true;
 }
 
+void Deployment::start(Proxy& proxy) {
+    launch(proxy);
+    await_start(proxy, Deadline::in(Clock::system(), kLongestStart));
+}
+
 void Deployment::start_all() {
     for (auto& proxy : proxies_) {
         if (!proxy.is_running()) launch(proxy);
     }
-    const auto by = Deadline::in(Clock::system(), Seconds(45));
-    for (const auto& proxy : proxies_) {
-        for (Millis pause(20); proxy.is_running() && !by.passed(Clock::system().now()) && !fetch(proxy, "/livez");) {
-            std::this_thread::sleep_for(pause);
-            pause = std::min(2 * pause, Millis(1000));
-        }
-    }
+    const auto by = Deadline::in(Clock::system(), kLongestStart);
+    for (const auto& proxy : proxies_) await_start(proxy, by);
 }
 
 bool Deployment::stop(Proxy& proxy) {
@@ -159,8 +177,8 @@ const Deployment::Proxy* Deployment::find_running() const {
     return nullptr;
 }
 
-CommandResult Deployment::run(Words words, Nanos patience) {
-    const auto* const running = find_running();
+CommandResult Deployment::run(Words words, Nanos patience, const Proxy* proxy) {
+    const auto* const running = proxy ? proxy : find_running();
     const bool reads_files = words.front() == "state" || std::ranges::count(words, "--state") > 0;
     if (!reads_files) words.insert(words.end(), {"--admin", admin_of(running ? *running : proxies_[0])});
     const auto process = spawn_penumbra(Host::current(), "command", std::move(words));

@@ -63,8 +63,11 @@ class Deployment {
     bool is_fleet() const { return proxies_.size() > 1; }
     /// A process with --worker. Only steps start it.
     Proxy& worker() { return worker_; }
+    /// A single proxy on another host, with a state directory of its own. Only steps start it.
+    Proxy& second();
     EtcdServer& etcd() { return etcd_; }
     std::vector<Endpoint> contact_points() const;
+    static Endpoint contact_point_of(const Proxy& proxy);
 
     bool is_in_etcd() const { return is_in_etcd_; }
     void set_in_etcd(bool is_in_etcd) { is_in_etcd_ = is_in_etcd; }
@@ -80,6 +83,8 @@ class Deployment {
 
     /// Returns at once.
     void launch(Proxy& proxy, const Words& more_flags = {});
+    /// Launches the proxy, and waits until it serves or has exited.
+    void start(Proxy& proxy);
     /// Starts every proxy that does not run, and waits until each serves or has exited.
     void start_all();
     /// SIGTERM. False if the process does not exit in time.
@@ -89,7 +94,8 @@ class Deployment {
     std::vector<std::string> supervise();
 
     /// Runs `penumbra WORDS` on the operator's host.
-    CommandResult run(Words words, Nanos patience);
+    /// The command goes to `proxy`, or else to one of the deployment that runs.
+    CommandResult run(Words words, Nanos patience, const Proxy* proxy = nullptr);
     /// Empty unless the admin API answers with 200.
     std::optional<std::string> get_text(const std::string& path);
     std::optional<boost::json::value> get(const std::string& path);
@@ -98,11 +104,13 @@ class Deployment {
 
   private:
     const Proxy* find_running() const;
+    bool is_second(const Proxy& proxy) const { return second_ && &proxy == &*second_; }
 
     Words flags_;
     std::vector<Proxy> proxies_;
     EtcdServer etcd_;
     Proxy worker_;
+    std::optional<Proxy> second_;
     bool is_in_etcd_;
     bool has_live_config_;
     std::size_t preferred_ = 0;

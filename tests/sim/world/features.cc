@@ -66,6 +66,9 @@ constexpr auto kOdds = std::to_array<FeatureOdds>({
     {Feature::live_config, "live_config", kOnlyByName},              // files change without a signal; see draw()
     {Feature::short_lists, "short_lists", kOnlyByName},              // further small capacities; see draw()
     {Feature::open_source, "open_source", kOnlyByName},              // with logins, only the target checks passwords
+    {Feature::second_state, "second_state", kOnlyByName},            // steps/second_state_steps.cc; see draw()
+    {Feature::bypassing_writer, "bypassing_writer", kOnlyByName},    // steps/bypass_steps.cc; see draw()
+    {Feature::returning_site, "returning_site", kOnlyByName},        // steps/second_state_steps.cc; see draw()
 });
 
 /// A feature gives another one a further chance. The rules apply in this order.
@@ -104,6 +107,9 @@ Features Features::draw(std::uint64_t seed) {
     bit(Feature::renamed_keyspaces) = Dice(seed ^ 0x4E41).percent(15);
     bit(Feature::live_config) = Dice(seed ^ 0x11FE).percent(10);
     bit(Feature::short_lists) = Dice(seed ^ 0x5407).percent(8);
+    bit(Feature::second_state) = Dice(seed ^ 0x2D57).percent(8);
+    bit(Feature::bypassing_writer) = Dice(seed ^ 0xB1FA).percent(features.has(Feature::standby) ? 30 : 8);
+    bit(Feature::returning_site) = Dice(seed ^ 0x517E).percent(12);
     // The server dates a conditional write, so even one cluster loses writes that a skewed client mixes with it.
     if (features.has(Feature::skewed_clocks)) bit(Feature::conditions) = false;
     return features;

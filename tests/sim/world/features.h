@@ -62,6 +62,9 @@ enum class Feature : std::uint8_t {
     live_config,
     short_lists,
     open_source,
+    second_state,
+    bypassing_writer,
+    returning_site,
 };
 
 /// Each seed turns on a random subset, so that rare combinations are frequent in some rounds.
@@ -74,6 +77,10 @@ class Features {
     bool includes(const Features& other) const { return (on_ & other.on_) == other.on_; }
     bool is_never_quiet() const {
         return has(Feature::slow_reads) || has(Feature::steady_timeouts) || has(Feature::steady_appends);
+    }
+    /// Whether somebody else connects to the clusters, so that Penumbra watches their clients and standbys.
+    bool has_outsiders() const {
+        return has(Feature::second_state) || has(Feature::bypassing_writer) || has(Feature::returning_site);
     }
     std::vector<std::string_view> names() const;
 

@@ -60,6 +60,8 @@ struct MigrationView {
 
     routing::Side primary() const { return routing::primary_of(phase); }
     bool is_shadowed() const { return routing::is_shadowed(phase); }
+    /// Whether the shadow has every acknowledged write, so that it needs no journal to take over.
+    bool survives_site_loss() const { return routing::waits_for_shadow(phase) && sync == "in_step" && pending == 0; }
     bool is_unconfirmed() const { return next_command.find("--to PHASE") != std::string::npos; }
     bool has_scope_of(const MigrationView& other) const {
         return std::tie(tenants, allowed, denied, is_rest) ==

@@ -140,14 +140,16 @@ Reply with_quorum(ClusterState& cluster, Request& request, const WriteRequest* w
         return {invalid("Invalid consistency for conditional update. Must be one of SERIAL or LOCAL_SERIAL")};
 
     request.options.now = cluster.next_timestamp();
+    const bool is_record =
+        writes != nullptr && !writes->writes.empty() && writes->writes.front().plan->table->keyspace == kRecordKeyspace;
     std::optional<Origin> origin;
-    if (uses_replicas && cluster.replication.observes(request.client))
+    if (uses_replicas && !is_record && cluster.replication.observes(request.client))
         origin = {request.client, std::string(text), request.user};
     const auto* lasting = cluster.timed_out_writes.find(text);
     auto own_timeout = lasting != nullptr ? *lasting : WriteTimeouts();
     QuorumAccess access(cluster, request.node,
                         {is_conditional ? request.serial_consistency : request.consistency, request.consistency},
-                        std::move(origin), lasting != nullptr ? own_timeout : cluster.write_timeouts);
+                        std::move(origin), lasting != nullptr || is_record ? own_timeout : cluster.write_timeouts);
     auto answer = body(access);
     return {std::move(answer), access.detail(), access.delay()};
 }

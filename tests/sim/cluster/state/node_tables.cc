@@ -130,8 +130,9 @@ Replica node_rows(const Table& table, const ClusterState& cluster, std::size_t n
                       {"mebibytes", cql::encode_bigint(is_large ? 64 : 1)}});
         }
     } else if (table.name == "clients") {
-        for (const auto& [address, client] : cluster.nodes[node].clients)
-            add_client(rows, address, client, cluster.options.has_passwords);
+        for (const auto& [address, client] : cluster.nodes[node].clients) {
+            if (client.driver_name != kHiddenDriver) add_client(rows, address, client, cluster.options.has_passwords);
+        }
     } else if (table.keyspace == "system_auth") {
         auth::add_role_rows(rows, cluster.roles);
     } else if (table.name == "settings") {

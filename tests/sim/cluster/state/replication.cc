@@ -96,6 +96,11 @@ void Replication::apply_due() {
     }
 }
 
+std::size_t Replication::pending() const {
+    return std::ranges::count_if(
+        deliveries_, [](const auto& entry) { return entry.second.write->mutation.table->keyspace != kRecordKeyspace; });
+}
+
 void Replication::accept(const WritePtr& write) {
     accepted_[{write->mutation.table->id, write->mutation.key}] = write;
 }

@@ -63,7 +63,7 @@ class Replication {
     /// that has left are lost.
     void follow_ring(const Ring& before);
     void apply_due();
-    std::size_t pending() const { return deliveries_.size(); }
+    std::size_t pending() const;
 
     /// Paxos has accepted a conditional write. The next serial operation on its partition must see it.
     void accept(const WritePtr& write);
