@@ -235,7 +235,7 @@ sync::WantedViews wanted_views(const Migration& migration, bool is_shadow_copied
     for (const auto& doubt : record.doubts) {
         const bool is_of_first_copy = !record.full_verify && doubt.rows.is_all() && !doubt.is_of_replicas &&
                                       doubt.cause != Doubt::Cause::shadow_lost;
-        if (doubt.precedes_verify && !doubt.leaves_shadow_whole() && !doubt.is_sample && !is_of_first_copy)
+        if (doubt.precedes_verify && !doubt.leaves_shadow_whole() && !is_of_first_copy)
             views.lost = views.lost | doubt.rows;
     }
     return views;
