@@ -15,7 +15,7 @@ namespace {
 using routing::Side;
 using ::testing::HasSubstr;
 
-/// The standby of acme has the tables shop.prices and shop.visits. No sample runs, so only events raise doubts.
+/// The standby of acme has the tables shop.prices and shop.clicks. No sample runs, so only events raise doubts.
 class Prices {
   public:
     static constexpr int kCount = 12;
@@ -23,7 +23,7 @@ class Prices {
     explicit Prices(Scenario& scenario, std::string_view options = "") : scenario_(scenario) {
         auto& proxy = scenario.deployment().proxies().front();
         EXPECT_TRUE(scenario.deployment().stop(proxy));
-        for (const auto* name : {"prices", "visits"}) {
+        for (const auto* name : {"prices", "clicks"}) {
             on_both(fmt::format(
                 "CREATE TABLE shop.{} (tenant_id text, id int, price int, note text, PRIMARY KEY ((tenant_id, id))){}",
                 name, options));
@@ -61,19 +61,19 @@ class Prices {
         write("prices", "price = 2");
         std::this_thread::sleep_for(Seconds(5));
         for (int round = 0; round < 2; ++round) {
-            write("visits", "price = 1", "", 40);
+            write("clicks", "price = 1", "", 40);
             std::this_thread::sleep_for(Seconds(20));
         }
         auto& site = world_.site(side);
         site.kill_all();
-        const auto visits = site.cluster().read("SELECT id, WRITETIME(price) FROM shop.visits").value().rows;
+        const auto clicks = site.cluster().read("SELECT id, WRITETIME(price) FROM shop.clicks").value().rows;
         site.cluster().lose_last_writes(Seconds(60));
         std::this_thread::sleep_for(Seconds(2));
         site.start();
         // The server has flushed the busy table.
-        for (const auto& row : visits) {
+        for (const auto& row : clicks) {
             site.execute(
-                fmt::format("UPDATE shop.visits USING TIMESTAMP {} SET price = 1 WHERE tenant_id = 'acme' AND id = {}",
+                fmt::format("UPDATE shop.clicks USING TIMESTAMP {} SET price = 1 WHERE tenant_id = 'acme' AND id = {}",
                             cql::decode_bigint(*row[1]).value(), cql::decode_int(*row[0]).value()));
         }
         EXPECT_EQ(count(side, "price = 2"), 0);

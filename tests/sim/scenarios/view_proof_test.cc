@@ -14,19 +14,19 @@ namespace {
 using routing::Side;
 using ::testing::HasSubstr;
 
-/// The standby of acme has the table shop.members. The partition key of its view lacks the tenant.
-class Members {
+/// The standby of acme has the table shop.persons. The partition key of its view lacks the tenant.
+class Persons {
   public:
     static constexpr auto kView =
-        "CREATE MATERIALIZED VIEW shop.by_email AS SELECT * FROM shop.members WHERE email IS NOT NULL AND tenant_id "
+        "CREATE MATERIALIZED VIEW shop.by_email AS SELECT * FROM shop.persons WHERE email IS NOT NULL AND tenant_id "
         "IS NOT NULL AND id IS NOT NULL PRIMARY KEY (email, tenant_id, id)";
 
-    explicit Members(Scenario& scenario) : scenario_(scenario) {
+    explicit Persons(Scenario& scenario) : scenario_(scenario) {
         auto& source = world_.site(Side::source);
-        source.execute("CREATE TABLE shop.members (tenant_id text, id int, email text, PRIMARY KEY (tenant_id, id))");
+        source.execute("CREATE TABLE shop.persons (tenant_id text, id int, email text, PRIMARY KEY (tenant_id, id))");
         source.execute(kView);
         for (int id = 0; id < 20; ++id) {
-            source.execute(fmt::format("INSERT INTO shop.members (tenant_id, id, email) VALUES ('{}', {}, 'm{}')",
+            source.execute(fmt::format("INSERT INTO shop.persons (tenant_id, id, email) VALUES ('{}', {}, 'm{}')",
                                        id < 12 ? "acme" : "birch", id, id));
         }
         succeed(world_, {"schema", "copy"});
@@ -65,68 +65,68 @@ class Members {
 
 TEST(ViewProof, TheFirstVerifyReadsTheView) {
     Scenario::play({}, [](Scenario& scenario) {
-        Members members(scenario);
-        members.target().cluster().lose_view_rows();
+        Persons persons(scenario);
+        persons.target().cluster().lose_view_rows();
         EXPECT_FALSE(scenario.world().command({"run", "acme"}).succeeded());
-        members.expect_remedy();
+        persons.expect_remedy();
     });
 }
 
 TEST(ViewProof, ARestartPutsItInDoubt) {
     Scenario::play({}, [](Scenario& scenario) {
-        Members members(scenario);
-        members.prove();
+        Persons persons(scenario);
+        persons.prove();
         std::this_thread::sleep_for(Seconds(60));
-        members.target().kill_all();
-        members.target().cluster().lose_view_rows();
+        persons.target().kill_all();
+        persons.target().cluster().lose_view_rows();
         std::this_thread::sleep_for(Seconds(5));
-        members.target().start();
-        members.expect_remedy();
+        persons.target().start();
+        persons.expect_remedy();
     });
 }
 
 TEST(ViewProof, AReplacedNodePutsItInDoubtAlthoughTheTableIsWhole) {
     Scenario::play({"replicas", "spare_nodes"}, [](Scenario& scenario) {
-        Members members(scenario);
-        members.prove();
-        members.target().kill(2);
-        members.target().cluster().lose_view_rows();
-        members.target().cluster().replace(2, 3);
-        members.target().start();
-        members.expect_remedy();
+        Persons persons(scenario);
+        persons.prove();
+        persons.target().kill(2);
+        persons.target().cluster().lose_view_rows();
+        persons.target().cluster().replace(2, 3);
+        persons.target().start();
+        persons.expect_remedy();
     });
 }
 
 TEST(ViewProof, NewReplicasPutItInDoubt) {
     Scenario::play({"replicas"}, [](Scenario& scenario) {
-        Members members(scenario);
-        members.prove();
-        members.target().cluster().lose_view_rows();
-        members.target().execute(
+        Persons persons(scenario);
+        persons.prove();
+        persons.target().cluster().lose_view_rows();
+        persons.target().execute(
             "ALTER KEYSPACE shop WITH replication = {'class': 'NetworkTopologyStrategy', 'datacenter1': 4}");
-        members.expect_remedy();
+        persons.expect_remedy();
     });
 }
 
 TEST(ViewProof, AVerifyWaitsForTheBuild) {
     Scenario::play({"deferred_indexes"}, [](Scenario& scenario) {
-        Members members(scenario);
-        members.target().cluster().set_build_time(Seconds(40));
-        members.prove();
-        EXPECT_EQ(members.target().cluster().read("SELECT * FROM shop.by_email").value().rows.size(), 12U);
+        Persons persons(scenario);
+        persons.target().cluster().set_build_time(Seconds(40));
+        persons.prove();
+        EXPECT_EQ(persons.target().cluster().read("SELECT * FROM shop.by_email").value().rows.size(), 12U);
     });
 }
 
 TEST(ViewProof, RowsThatOnlyThePrimarysViewLacksAreNoDifference) {
     Scenario::play({}, [](Scenario& scenario) {
-        Members members(scenario);
-        members.prove();
+        Persons persons(scenario);
+        persons.prove();
         scenario.world().site(Side::source).cluster().lose_view_rows();
-        members.target().kill_all();
+        persons.target().kill_all();
         std::this_thread::sleep_for(Seconds(5));
-        members.target().start();
-        members.await_sync("unknown");
-        members.await_sync("in_step");
+        persons.target().start();
+        persons.await_sync("unknown");
+        persons.await_sync("in_step");
     });
 }
 
