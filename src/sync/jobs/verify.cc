@@ -64,9 +64,9 @@ Verify::Verify(Pair pair, VerifyOptions options) : pair_(std::move(pair)), optio
                                       const OwedResync& row, ColumnSet columns, std::int64_t written_at) {
         const auto drift = drift_of_row(row, columns, written_at);
         if (drift > Drift::form) note(undecided_, {row.keyspace, row.table}, {tokens_of(row)});
-        // The backlog on disk explains any difference, although none of its entries may be for this row.
+        // The backlog on disk explains a difference, although none of its entries may be for this row.
         const auto& work = options_.work;
-        if (drift >= Drift::either_behind && !work.owes_resync(row) && !work.has_follow_up(row))
+        if (drift >= Drift::shadow_behind && !work.owes_resync(row) && !work.has_follow_up(row))
             note(unnamed_, {row.keyspace, row.table}, {tokens_of(row)});
         return drift;
     };

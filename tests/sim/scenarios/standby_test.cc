@@ -128,7 +128,7 @@ TEST(Standby, ATriggerThatOnlyThePrimaryHasStopsASwitchButNotTheCopy) {
         world.site(Side::target).execute(trigger);
         std::this_thread::sleep_for(Seconds(15));
         EXPECT_THAT(failover_verdict(scenario, "acme"), HasSubstr("safe: "));
-        succeed(world, {"run", "acme", "--until", "target_only"});
+        succeed(world, {"run", "acme", "--until", "target_primary"});
     });
 }
 
@@ -146,7 +146,7 @@ TEST(Standby, CassandrasCdcRequiresTheOperatorsWord) {
         ASSERT_TRUE(scenario.deployment().stop(proxy));
         scenario.deployment().launch(proxy, {"--accept-schema-loss", "shop.orders=cdc"});
         EXPECT_THAT(status_soon(scenario), Not(HasSubstr("CDC")));
-        succeed(world, {"run", "acme", "--until", "target_only"});
+        succeed(world, {"complete", "acme"});
     });
 }
 

@@ -119,7 +119,8 @@ void expect_no_stale_read_after_pause(Scenario& scenario, Deployment::Proxy& pau
         if (&other != &paused) network::cut(paused.host, other.host);
     }
     std::this_thread::sleep_for(Seconds(120));
-    succeed(world, {"run", "acme", "--until", "target_only"});
+    succeed(world, {"run", "acme", "--until", "target_primary"});
+    succeed(world, {"complete", "acme"});
     set_bill(scenario, scenario.leader(), "acme", "paid");
     ASSERT_THAT(bills_on_source(scenario), HasSubstr("open"));
 
