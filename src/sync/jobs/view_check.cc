@@ -266,6 +266,11 @@ std::optional<ViewPlan> plan_view(const Pair& pair, const cql::Schema& from, con
     return ViewPlan{shape.value(), has_same_tokens ? tokens : ring, is_index};
 }
 
+std::string lack_of_view(const Pair& pair, const cql::Table& view) {
+    return fmt::format("the {} lacked the view {} in the last verify; `penumbra schema copy` creates it",
+                       routing::to_string(routing::other(pair.primary)), view.cql_name());
+}
+
 /// Returns why the view is not proven, or an empty text.
 Task<Result<std::string>> check_view(Work* work, ScanOptions options, const cql::Table* view, ViewPlan plan) {
     ViewScan state{{view->keyspace, view->name}, plan.is_index};
@@ -282,11 +287,12 @@ Task<Result<std::string>> check_view(Work* work, ScanOptions options, const cql:
 
     const auto& report = work->report;
     const auto shadow = routing::to_string(routing::other(work->pair.primary));
-    const auto is_on = [view](const GuardedSession& cluster) {
-        return cluster.schema()->table(view->keyspace, view->name) != nullptr;
-    };
+    const auto schema = work->pair.to.schema();
+    const auto* present = schema->table(view->keyspace, view->name);
     // A view that a client has dropped meanwhile needs no proof.
-    if (!is_on(plan.is_index ? work->pair.to : work->pair.from)) co_return std::string();
+    if (plan.is_index ? present == nullptr : work->pair.from.schema()->table(view->keyspace, view->name) == nullptr)
+        co_return std::string();
+    if (present == nullptr || present->id != view->id) co_return lack_of_view(work->pair, *view);
     if (report.differences > 0) {
         auto dropped = *view;
         if (plan.is_index) dropped.name.erase(dropped.name.rfind("_index"));
@@ -317,8 +323,7 @@ Task<Status> check_shadow_views(Pair pair, WorkOptions options, ScanOptions scan
         if (!wanted.lost.tables().contains({view->keyspace, view->name}) || from->is_servers_own(*view) ||
             to->table(view->keyspace, view->name) != nullptr)
             continue;
-        auto why = fmt::format("the {} lacks the view {}; run `penumbra schema copy`", routing::to_string(shadow),
-                               view->cql_name());
+        auto why = lack_of_view(pair, *view);
         report->count_difference(DifferenceKind::schema);
         report->add_sample({"", "", "", DifferenceKind::schema}, shadow, why);
         leave(*view, std::move(why));

@@ -95,6 +95,8 @@ Task<Result<ShapePtr>> LiveTables::as_of_now(ShapePtr known) {
             const auto* primary = table_of(from.value(), known->table());
             const auto* shadow = table_of(to.value(), known->table());
             if (primary == nullptr && shadow == nullptr) co_return ShapePtr();
+            // An operator drops a view on one cluster to rebuild it.
+            if (known->table().is_view && (primary == nullptr || shadow == nullptr)) co_return ShapePtr();
             why = difference(primary, shadow);
             if (why.empty()) {
                 const auto* base = from.value()->table(primary->keyspace, primary->base);

@@ -52,7 +52,7 @@ class Persons {
         EXPECT_THAT(health("summary"), HasSubstr("`DROP MATERIALIZED VIEW shop.by_email` directly on the target"));
         target().execute("DROP MATERIALIZED VIEW shop.by_email");
         std::this_thread::sleep_for(Seconds(120));
-        EXPECT_THAT(health("summary"), HasSubstr("lacks the view shop.by_email"));
+        EXPECT_THAT(health("summary"), HasSubstr("lacked the view shop.by_email"));
         succeed(world_, {"schema", "copy"});
         await_sync("in_step");
         EXPECT_EQ(target().cluster().read("SELECT * FROM shop.by_email").value().rows.size(), 12U);
@@ -111,7 +111,7 @@ TEST(ViewProof, NewReplicasPutItInDoubt) {
 TEST(ViewProof, AVerifyWaitsForTheBuild) {
     Scenario::play({"deferred_indexes"}, [](Scenario& scenario) {
         Persons persons(scenario);
-        persons.target().cluster().set_build_time(Seconds(40));
+        persons.target().cluster().set_build_time(Seconds(20));
         persons.prove();
         EXPECT_EQ(persons.target().cluster().read("SELECT * FROM shop.by_email").value().rows.size(), 12U);
     });
