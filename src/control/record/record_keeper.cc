@@ -163,8 +163,14 @@ bool RecordKeeper::match_missing() {
     for (const auto& [id, migration] : with_.book.all()) {
         if (!migration.sync.is_unconfirmed) missing.erase(scope_key(migration.scope));
     }
-    if (missing.empty()) closed.clear();
-    return missing.empty();
+    if (!missing.empty()) return false;
+    closed.clear();
+    // Every moved row has its migration now, so the others have not moved.
+    for (const auto& [id, migration] : with_.book.all()) {
+        if (migration.sync.is_unconfirmed && migration.phase == Phase::source_only && !to_learn_.contains(id))
+            with_.book.note(id, event::PhaseConfirmed{});
+    }
+    return true;
 }
 
 void RecordKeeper::update_body() {
@@ -291,18 +297,15 @@ Task<std::optional<GateResult>> RecordKeeper::closed_gate(routing::Scope scope, 
     auto& watch = *with_.watch;
     const auto closed = [](std::string why) { return GateResult{MoveGate::record, false, std::move(why)}; };
     co_await watch.refresh(true);
-    const auto shares_address = [&watch](const Heartbeat& peer) {
-        return std::ranges::find_first_of(peer.addresses, watch.addresses()) != peer.addresses.end();
-    };
     // Any other state closes the tables before they are shadowed, which then harms no application.
     const auto second = co_await watch.await_peers([&](const Heartbeat& peer) {
         const cluster::ClientName name{peer.user, peer.host, "Penumbra"};
-        return peer.state == own().id || shares_address(peer) ||
+        return peer.state == own().id || watch.shares_address(peer) ||
                (peer.has_clients && !is_expected(name, with_.expected_clients));
     });
     if (!second.empty()) {
         const auto& peer = second.front();
-        const bool can_vouch = peer.state != own().id && !shares_address(peer);
+        const bool can_vouch = peer.state != own().id && !watch.shares_address(peer);
         co_return closed(fmt::format(
             "a second state of Penumbra is running for this source, at {}. Stop it, or run all proxies as one fleet "
             "with the state in etcd{}",
@@ -427,6 +430,7 @@ void RecordKeeper::adopt_phases(const RecordHead& head, const RecordBody& body) 
         if (routing::primary_of(scope.phase) == Side::target || !is_read(Side::target))
             missing[key] = to_record_value(scope);
     }
+    const auto may_have_moved = missing;
     for (const auto& [id, migration] : book.all()) missing.erase(scope_key(migration.scope));
     if (book.service.unconfirmed.contains("")) {
         auto closed = body.claims.moved_keyspaces;
@@ -434,7 +438,7 @@ void RecordKeeper::adopt_phases(const RecordHead& head, const RecordBody& body) 
             closed.insert(body.claims.shadowed_keyspaces.begin(), body.claims.shadowed_keyspaces.end());
         if (head.is_complete && missing.empty()) closed.clear();
         book.service.unconfirmed = std::move(closed);
-        own().missing = head.is_complete ? missing : decltype(missing)();
+        own().missing = head.is_complete && !missing.empty() ? may_have_moved : decltype(missing)();
     }
     if (!head.is_complete) return;
     for (const auto& [id, migration] : book.all()) {
@@ -523,10 +527,11 @@ std::vector<std::string> RecordKeeper::problems() const {
         missing.push_back(fmt::format("`{}` in {}", text.substr(space + 1), text.substr(0, space)));
     }
     if (!missing.empty()) {
-        found.push_back(fmt::format(
-            "the clusters' record had migrations that this state lacks: {}. Create each again, and name its phase with "
-            "`penumbra switch NAME --to PHASE --force --reason TEXT`. The other rows of their keyspaces open then",
-            first_names(missing, 5)));
+        found.push_back(
+            fmt::format("these migrations of the clusters' record are not confirmed here: {}. Create those that are "
+                        "missing, and name each phase with `penumbra switch NAME --to PHASE --force --reason TEXT`. "
+                        "The other rows of their keyspaces open then",
+                        first_names(missing, 5)));
     }
     return found;
 }

@@ -64,8 +64,7 @@ Task<Result<RecordRows>> RecordTable::read(std::string part, std::string item) {
     if (!rows) co_return fail(rows.error());
     RecordRows found;
     for (const auto row : rows.value()) {
-        CO_TRY(auto key, row.text("item"));
-        CO_TRY(found[std::move(key)], row.text("value"));
+        if (row.has("value")) found.emplace(text_of(row["item"].bytes()), text_of(row["value"].bytes()));
     }
     co_return found;
 }

@@ -283,6 +283,10 @@ std::vector<Heartbeat> RecordWatch::peers() const {
     return found;
 }
 
+bool RecordWatch::shares_address(const Heartbeat& peer) const {
+    return std::ranges::find_first_of(peer.addresses, options_.self.addresses) != peer.addresses.end();
+}
+
 bool RecordWatch::is_running(const std::string& state) const {
     return std::ranges::contains(peers(), state, &Heartbeat::state);
 }
@@ -420,6 +424,14 @@ std::vector<std::string> RecordWatch::problems() {
     std::vector<std::string> found, names, places;
     for (const auto side : routing::kSides) {
         if (auto why = problem(side); !why.empty()) found.push_back(std::move(why));
+    }
+    for (const auto& peer : peers()) {
+        if (peer.place == options_.self.place || !shares_address(peer)) continue;
+        found.push_back(
+            fmt::format("the proxy at {} has the same addresses and another state, so no move can begin or advance. "
+                        "Run all proxies as one fleet with the state in etcd",
+                        peer.place));
+        break;
     }
     for (const auto& closed : closed_tables()) names.push_back(fmt::format("{}.{}", closed.keyspace, closed.table));
     if (names.empty()) return found;

@@ -86,7 +86,7 @@ class RecordWatch {
 
     const View& view(routing::Side side) const { return at(side).view; }
     RecordTable& table(routing::Side side) { return at(side).table; }
-    const std::vector<std::string>& addresses() const { return options_.self.addresses; }
+    bool shares_address(const Heartbeat& peer) const;
     /// Why a cluster that is up cannot keep the record, with the remedy. Empty if it can, or if it is down.
     std::string problem(routing::Side side) const;
     /// A sentence for each reason why this process does not serve a table, or cannot keep the record.

@@ -32,6 +32,11 @@ export function problemsOf(overview: Overview): Finding[] {
     found.push(link ? { severity, text, link } : { severity, text });
   };
 
+  const { record } = overview.status;
+  for (const problem of record?.problems ?? []) add(record?.stopped ? "down" : "trouble", capitalised(problem));
+  // The clusters only look down.
+  if (record?.stopped) return found;
+
   const lost = SIDES.filter((side) => clusters[side].state === "down");
   const cause = lost.length === 2 ? "Both clusters are down" : lost.map((side) => `The ${side} is down`).join();
   const down = countOf(overview, ({ severity }) => severity === "down");
