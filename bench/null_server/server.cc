@@ -9,6 +9,7 @@
 #include "cql/protocol/requests.h"
 #include "cql/protocol/wire_reader.h"
 #include "cql/protocol/wire_writer.h"
+#include "cql/schema/record_table.h"
 #include "runtime/stream.h"
 
 namespace penumbra::bench {
@@ -180,7 +181,8 @@ class NullServer::Peer final : Stream::Handler {
         if (server_.answers_.small_rows() != nullptr) {
             if (const auto scan = SmallRows::scan_of(query.query)) return page(frame, *scan, query.parameters);
         }
-        const auto known = Answers::of_text(query.query);
+        // Penumbra's record stays empty.
+        const auto known = query.query.contains(cql::kRecordTable) ? Answer::applied : Answers::of_text(query.query);
         // Only a text that says "system" somewhere is worth parsing.
         const bool perhaps_system = keyspace_.starts_with("system") || query.query.find("system") != query.query.npos;
         if (known == Answer::applied || (known == Answer::rows && !perhaps_system)) {

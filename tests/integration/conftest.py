@@ -139,8 +139,10 @@ def penumbra(request: pytest.FixtureRequest, tmp_path: Path, source: CassandraCl
 @pytest.fixture(scope="module")
 def _shared_process(tmp_path_factory: pytest.TempPathFactory, source: CassandraCluster,
                     target: CassandraCluster) -> Iterator[Penumbra]:
+    # It shadows every table, so it must not share a record with the proxies of single tests.
+    flags = ("--phase", "shadow_sync", "--record-keyspace", "shared_record")
     process = Penumbra(tmp_path_factory.mktemp("shared-penumbra"), source.contact_point, target.contact_point,
-                       ("--phase", "shadow_sync"), address=support.SHARED_PENUMBRA_ADDRESS)
+                       flags, address=support.SHARED_PENUMBRA_ADDRESS)
     process.start()
     yield process
     process.stop()

@@ -183,7 +183,7 @@ def tables_fixture(source: CassandraCluster, target: CassandraCluster) -> Iterat
 
 
 def empty_tables(cluster: CassandraCluster, keyspace: str) -> None:
-    """The next test begins with an empty state, which closes a keyspace whose tenants have moved."""
+    """The next test begins with an empty state, which would take the moved tenants for somebody else's."""
     session = support.connect(cluster.inside)
     with session.cluster:
         for table in ("items", "counts"):

@@ -30,8 +30,9 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from cassandra import ConsistencyLevel
-from cassandra.cluster import EXEC_PROFILE_DEFAULT, Cluster, ExecutionProfile, Session
+from cassandra import ConsistencyLevel, InvalidRequest, OperationTimedOut
+from cassandra.auth import PlainTextAuthProvider
+from cassandra.cluster import EXEC_PROFILE_DEFAULT, Cluster, ExecutionProfile, NoHostAvailable, Session
 from cassandra.policies import FallthroughRetryPolicy, WhiteListRoundRobinPolicy
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -94,7 +95,20 @@ class CassandraCluster:
         finally:
             session.cluster.shutdown()
         behind = contact_point if hasattr(local, "supported_features") else None
-        return CassandraCluster(local.cluster_name, local.release_version, contact_point, behind=behind, is_users=True)
+        cluster = CassandraCluster(local.cluster_name, local.release_version, contact_point, behind=behind,
+                                   is_users=True)
+        CLUSTERS_UP[contact_point] = cluster
+        return cluster
+
+    def forget_states(self) -> None:
+        """Empties the record. A running proxy writes its own entry again."""
+        login = PlainTextAuthProvider("cassandra", "cassandra")
+        # The cluster may be stopped, require TLS or lack the table. A record that stays closes tables, which shows.
+        with contextlib.suppress(NoHostAvailable, InvalidRequest, OperationTimedOut):
+            session = connect(self.inside, timeout=3, auth_provider=login, schema_metadata_enabled=False,
+                              token_metadata_enabled=False, consistency=ConsistencyLevel.ONE)
+            with session.cluster:
+                session.execute("DELETE FROM penumbra.penumbra_record WHERE part = 'index'")
 
     def _require_managed(self) -> None:
         if self.is_users:
@@ -108,7 +122,9 @@ class CassandraCluster:
     @staticmethod
     def up(name: str, *arguments: str) -> CassandraCluster:
         told = json.loads(run_tool("up", name, *arguments, "-o", "json").stdout)
-        return CassandraCluster(told["name"], told["version"], told["contact_point"], told["auth"], told["tls"])
+        cluster = CassandraCluster(told["name"], told["version"], told["contact_point"], told["auth"], told["tls"])
+        CLUSTERS_UP[name] = cluster
+        return cluster
 
     def status(self) -> dict:
         self._require_managed()
@@ -122,6 +138,10 @@ class CassandraCluster:
     def down(self) -> None:
         self._require_managed()
         run_tool("down", self.name)
+        CLUSTERS_UP.pop(self.name, None)
+
+
+CLUSTERS_UP: dict[str, CassandraCluster] = {}
 
 
 @contextlib.contextmanager
@@ -219,6 +239,7 @@ class Penumbra:
         self.admin = f"{address}:8080"
         self.flags = flags
         self.expects_everyone = True         # Tests read the clusters directly. A later flag overrides this.
+        self.forgets_states = True           # Earlier tests may have moved the same tables under their states.
         self._source, self._target = source, target
         self._environment = environment or {}
         self._process: subprocess.Popen[bytes] | None = None
@@ -237,6 +258,9 @@ class Penumbra:
 
     def start(self, within: float = 30.0) -> Penumbra:
         """Returns when the admin address answers; a process that ends before that fails the test, with what it said."""
+        if self.forgets_states and not self.log.exists() and not self.state.exists():
+            for cluster in CLUSTERS_UP.values():
+                cluster.forget_states()
         command = [str(self.program or binary()), "serve", *self.serve_flags()]
         with open(self.log, "ab") as log:
             self._process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log,

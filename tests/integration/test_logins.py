@@ -315,9 +315,7 @@ def test_the_grants_that_check_names_are_enough_for_a_move(penumbra, guarded, co
         nightly.execute(f"SELECT k FROM {user}.locks WHERE system_domain_id = {uuid.uuid4()}")
         nightly.cluster.shutdown()
         process.restart()
-        # The first start checked the tables of both clusters before the user had its grants.
-        refusals = re.findall(r".*has no \w+ permission.*", process.log.read_text())
-        assert [line for line in refusals if "the state is new" not in line] == []
+        assert re.findall(r".*has no \w+ permission.*", process.log.read_text()) == []
 
         def users() -> dict:
             return next(one for one in process.http("GET", "/v1/check")[1]["checks"] if one["check"] == "users")

@@ -17,6 +17,16 @@ tests:
           - {labels: '{alertname="PenumbraClusterNodesDown"}', value: 1}
           - {labels: '{alertname="PenumbraClusterReplaced"}', value: 1}
           - {labels: '{alertname="PenumbraMigrationNotServed"}', value: 1}
+  - name: a second state
+    interval: 1m
+    input_series:
+      - {series: 'penumbra_epoch', values: 1+0x15}
+      - {series: 'penumbra_record_problems', values: 1+0x15}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 15m
+        exp_samples:
+          - {labels: '{alertname="PenumbraRecordProblem"}', value: 1}
   - name: a retired cluster
     interval: 1m
     input_series:

@@ -267,8 +267,13 @@ def test_a_backup_is_restored(site: Site, stored: Json, nodes: dict[str, Node], 
     site.start()
     for migration in migrations:
         path = f"migrations/{migration['name']}"
-        eventually(lambda path=path: site.get(path)["health"]["served"], "Penumbra confirms the phase", 90, 0.2)
+        # The clusters have no record of an earlier release's state.
+        assert site.get(path)["health"]["served"] == (migration["phase"] == "target_only")
+        proxy.cli("switch", migration["name"], "--to", migration["phase"], "--force", "--reason", "restored")
+        assert site.get(path)["health"]["served"]
         assert_shows(site.get(path), migration, "tenants", "tables", "phase", "created_at")
+    proxy.cli("migration", "create", "unmoved", "--rest")
+    proxy.cli("switch", "unmoved", "--to", "source_only", "--force", "--reason", "restored")
     assert_keeps_audit(site.get("audit")["audit"], stored["shown"]["whole_audit"])
     assert_serves(proxy, stored)
 

@@ -26,13 +26,16 @@ void take_backup(World& world) {
     run_state_command(world, "backup", "--to");
 }
 
-void restore_on_new_disk(World& world) {
+void restore_on_new_disk(World& world, bool loses_record = false) {
     auto& proxy = world.deployment.proxies().front();
     world.deployment.kill(proxy);
     proxy.host.lose_disk();
+    for (const auto side : routing::kSides) {
+        if (loses_record) world.site(side).execute("DROP KEYSPACE penumbra");
+    }
     run_state_command(world, "restore", "--from");
     world.deployment.start_all();
-    std::this_thread::sleep_for(Seconds(4));  // Penumbra confirms what the target lacks.
+    std::this_thread::sleep_for(Seconds(4));  // Penumbra learns the recorded phases.
 }
 
 TEST(Recovery, AStatementInABackupOutlastsTheTimeUntilItsRestore) {
@@ -165,6 +168,7 @@ TEST(Recovery, NoViewIsDeferredWhileAPhaseIsUnconfirmed) {
         take_backup(world);
         scenario.begin("acme", Phase::target_primary);
         restore_on_new_disk(world);
+        succeed(world, {"switch", "birch", "--to", "source_only", "--force", "--reason", "restored"});
         succeed(world, {"switch", "birch", "--to", "shadow_async"});
         EXPECT_TRUE(world.site(Side::target).cluster().catalog().table("shop", "orders_by_n"));
     });
@@ -195,7 +199,7 @@ TEST(Recovery, AKeyspaceStaysClosedWhileAnotherShowsAnUnknownMove) {
     });
 }
 
-TEST(Recovery, AKeyspaceOutsideAllMigrationsClosesOnlyItself) {
+TEST(Recovery, OtherPeoplesRowsOnTheTargetCloseNothing) {
     Scenario::play({}, [](Scenario& scenario) {
         auto& world = scenario.world();
         auto& table = world.application.tables.add("ref", "later", Columns::plain, KeyForm::tenant);
@@ -208,7 +212,7 @@ TEST(Recovery, AKeyspaceOutsideAllMigrationsClosesOnlyItself) {
         restore_on_new_disk(world);
         world.disturbances.mark();
         for (auto* partition : world.application.tables.partitions())
-            EXPECT_EQ(world.session.read(*partition, dice), partition->table().keyspace == "shop");
+            EXPECT_TRUE(world.session.read(*partition, dice)) << partition->name();
     });
 }
 
@@ -223,7 +227,7 @@ TEST(Recovery, AnUnconfirmedMigrationKeepsTheRowsOfACompleteTenant) {
         auto& table = world.application.tables.add("ref", "later", Columns::plain, KeyForm::tenant);
         ASSERT_EQ(world.session.send_ddl(table.definition), Outcome::applied);
         for (auto& partition : table.partitions) fill(world, partition);
-        restore_on_new_disk(world);
+        restore_on_new_disk(world, true);
         EXPECT_THAT(world.command({"migration", "delete", "shared"}).errors, HasSubstr("rows of complete tenants"));
         scenario.expect_right_or_refused();
     });
