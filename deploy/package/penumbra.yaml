@@ -287,8 +287,8 @@ state: /var/lib/penumbra
 # A reload applies a change.
 #unmergeable-reads: gate
 
-# Clients that may connect to the clusters directly, such as backup agents: USER, ADDRESS, USER@ADDRESS or a
-# driver's name, with * as a wildcard.
+# Clients that connect to a cluster directly and write no shadowed row, such as backup agents: USER, ADDRESS,
+# USER@ADDRESS or a driver's name, with * as a wildcard. Any other client prevents a switch and a safe failover.
 # A reload applies a change.
 #expected-clients: []
 
@@ -339,6 +339,10 @@ state: /var/lib/penumbra
 # Comma-separated SOURCE=TARGET: the name that a keyspace has on the target. Applications keep the source's. The
 # state stores the map, and uses it if this is not set.
 #map-keyspace: []
+
+# Keyspace of the table in which each cluster records the state that routes it. Penumbra creates both. Give all
+# proxies of a source the same.
+#record-keyspace: penumbra
 
 # What a table may lose in a move: KEYSPACE.TABLE=masks, =encryption, =row-ttl, =index, =trigger or =cdc; during
 # a copy =cdc or =vector-index. * is a wildcard.
@@ -442,10 +446,15 @@ state: /var/lib/penumbra
 # A reload applies a change.
 #verify.sample-period: 20s
 
-# Compare each copied migration once in this time, as far as background.idle-rows-per-second allows. 0s turns it
-# off.
+# Compare each copied migration once in this time, as far as background.idle-rows-per-second allows. 0s: only
+# the standbys.
 # A reload applies a change.
 #verify.continuous: 0s
+
+# Maximum rows per second that the continuous verify reads from each cluster while verify.continuous is 0s, for
+# all standbys together. 0 turns it off.
+# A reload applies a change.
+#verify.standby-rows-per-second: 100
 
 # --- State in etcd ---
 
@@ -510,8 +519,8 @@ state: /var/lib/penumbra
 #live-config: ''
 
 # Start although --phase leaves rows behind on the source, the journal of a state in etcd is lost, or all
-# recorded members of the fleet are down. It also confirms that nothing had moved when the state began empty.
-# Requires a reason.
+# recorded members of the fleet are down. It also lets an empty or older state replace the one that the clusters
+# have recorded. Requires a reason.
 #force: off
 
 # Reason for force, kept in the log and the audit log.

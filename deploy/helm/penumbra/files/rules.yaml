@@ -64,6 +64,14 @@ groups:
           summary: Migration {{ $labels.migration }} has no database
           description: Its primary is down, or a failover is still applying pending writes. `penumbra status` shows the next command.
           runbook: docs/failover.md
+      - alert: PenumbraRecordProblem
+        expr: penumbra_record_problems > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: The clusters' record reports a problem
+          description: Another state routes some tables, or Penumbra lacks a grant. `penumbra status` prints the remedy.
+          runbook: docs/operating.md#the-record-in-each-cluster
       - alert: PenumbraExpiryOverdue
         expr: penumbra_migration_expiry_overdue == 1
         for: 5m
