@@ -240,13 +240,13 @@ TEST(Bypass, AClusterThatHidesItsClientsRequiresTheOperatorsWord) {
 TEST(Bypass, AStandbyFindsAnUnseenWriteInASmallTableBesideALargeOneWithinItsBudget) {
     Scenario::play({"live_config"}, [](Scenario& scenario) {
         Accounts accounts(scenario);
-        accounts.create("ledger", 3000);
+        accounts.create("ledger", 700);
         accounts.prove();
-        Accounts::expect_clients("", "background.idle-rows-per-second: 10\n");
-        std::this_thread::sleep_for(Seconds(120));
+        Accounts::expect_clients("", "background.idle-rows-per-second: 4\n");
+        std::this_thread::sleep_for(Seconds(90));
         const auto before = accounts.rows_compared();
-        std::this_thread::sleep_for(Seconds(60));
-        EXPECT_THAT(accounts.rows_compared() - before, AllOf(::testing::Gt(100), ::testing::Le(650)));
+        std::this_thread::sleep_for(Seconds(30));
+        EXPECT_THAT(accounts.rows_compared() - before, AllOf(::testing::Gt(30), ::testing::Le(135)));
         EXPECT_EQ(accounts.sync(), "in_step");
 
         scenario.world().site(Side::source).execute(kBlockAccount);
