@@ -15,11 +15,6 @@ KeyspaceRanges whole_keyspaces(const std::set<std::string>& keyspaces) {
     return ranges;
 }
 
-bool repairs_on_read(const cql::Table& table) {
-    const auto option = table.options.find("read_repair");
-    return option == table.options.end() || option->second != "'NONE'";
-}
-
 ReplicaRows replica_rows(const std::vector<const cql::Table*>& tables, const KeyspaceRanges& ranges) {
     sync::Extent::Tables repaired;
     sync::Extent::Tables unrepaired;

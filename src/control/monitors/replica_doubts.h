@@ -6,6 +6,7 @@
 #include <string_view>
 #include <vector>
 
+#include "control/model/read_repair.h"
 #include "control/store/book.h"
 #include "cql/schema/schema.h"
 #include "sync/rows/extent.h"
@@ -16,9 +17,6 @@ namespace penumbra::control {
 using KeyspaceRanges = std::map<std::string, sync::TokenSet>;
 
 KeyspaceRanges whole_keyspaces(const std::set<std::string>& keyspaces);
-
-/// Whether a read at ALL gives the table's rows to the replicas that lack them.
-bool repairs_on_read(const cql::Table& table);
 
 /// Ends the reason of a doubt about tables that no read repairs.
 inline constexpr std::string_view kRepairByNodetool =
