@@ -167,7 +167,7 @@ void leave_table_behind(Scenario& scenario) {
     fill(world, scenario.partition("acme"));
     world.site(Side::target).execute("DROP TABLE shop.orders");
     Scenario::await("the doubt", Seconds(20), [&] { return scenario.migration("acme").sync == "unknown"; });
-    succeed(world, {"failover", "acme", "--to", "target"});
+    succeed(world, {"failover", "acme", "--to", "target", "--force"});
     Scenario::await("the verify", Seconds(60), [&] { return scenario.migration("acme").sync == "in_step"; });
 }
 

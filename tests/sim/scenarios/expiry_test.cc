@@ -224,7 +224,7 @@ TEST(Expiry, ALockThatThePrimaryHasLostIsNoExpiry) {
         scenario.deployment().start_all();
         std::this_thread::sleep_for(Seconds(70));  // The resyncs and the search would remove the row.
         ASSERT_TRUE(has_lock(Side::target));
-        succeed(world, {"failover", "acme", "--to", "target"});
+        succeed(world, {"failover", "acme", "--to", "target", "--force"});
         Scenario::await("the repair", Seconds(60), [&] { return has_lock(Side::source); });
     });
 }

@@ -59,10 +59,10 @@ TEST(Force, TheSafeMigrationsMoveAndAForcedOneStaysMarked) {
         Scenario::play(features, [](Scenario& scenario) {
             auto& world = scenario.world();
             const auto restart = [&] {
-                EXPECT_TRUE(scenario.deployment().stop(scenario.leader()));
-                scenario.deployment().start_all();
+                auto& deployment = scenario.deployment();
+                EXPECT_TRUE(deployment.stop(deployment.is_fleet() ? scenario.leader() : deployment.proxies().front()));
+                deployment.start_all();
                 std::this_thread::sleep_for(Seconds(30));
-                scenario.leader();
             };
             keep_an_unready_standby(scenario);
             lose_the_source(scenario);

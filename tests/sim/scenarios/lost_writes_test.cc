@@ -165,7 +165,8 @@ TEST(LostWrites, TheResyncOfANewTableDoesNotExplainThem) {
                        update("fresh", "n = 1", 1)});
         standby.restart(Side::source, Seconds(10));
         standby.await_choice();
-        standby.run("next_command");
+        // The pending resync of that table is at risk.
+        succeed(scenario.world(), {"failover", "acme", "--to", "target", "--force"});
         standby.await("sync", "in_step");
         for (const auto side : routing::kSides)
             EXPECT_EQ(scenario.world().site(side).cluster().read("SELECT n FROM shop.fresh").value().print(), "(1)");

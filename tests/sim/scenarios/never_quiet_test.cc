@@ -732,7 +732,7 @@ TEST(NeverQuiet, AWriteThatAResyncHasHalfCopiedIsAtRisk) {
         ASSERT_EQ(tenant.target().read("SELECT n, events FROM shop.feeds").value().print(), "(5, null)");
         scenario.set_links(Side::source, network::cut);
         std::this_thread::sleep_for(Seconds(40));
-        scenario.world().command({"failover", "acme", "--to", "target"});
+        scenario.world().command({"failover", "acme", "--to", "target", "--force"});
         EXPECT_EQ(scenario.migration("acme").at_risk_listed, 1);
     });
 }

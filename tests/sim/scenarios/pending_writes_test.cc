@@ -307,7 +307,7 @@ TEST(PendingWrites, AFailoverAppliesWritesInTheirOrderWithSchemaChanges) {
         scenario.set_links(Side::source, network::cut);
         scenario.set_links(Side::target, network::open);
         std::this_thread::sleep_for(Seconds(10));
-        succeed(world, {"failover", "acme", "--to", "target"});
+        succeed(world, {"failover", "acme", "--to", "target", "--force"});
         EXPECT_EQ(scenario.migration("acme").rejected, 0);
         EXPECT_EQ(scenario.migration("acme").at_risk_listed, 0) << "a dropped column leaves no gap";
         EXPECT_TRUE(world.is_right_on(Side::target, partition));
