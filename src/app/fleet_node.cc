@@ -221,6 +221,7 @@ admin::AdminOptions::Fleet FleetNode::admin_view() {
         return leader ? leader->admin : std::string();
     };
     view.is_ready = [this] {
+        if (!with_->record->stopped().empty()) return false;
         const auto is_up = [this](routing::Phase phase) {
             return with_->views[static_cast<std::size_t>(routing::primary_of(phase))]->status().nodes_up > 0;
         };

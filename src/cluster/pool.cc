@@ -437,6 +437,12 @@ bool Pool::has_silent_node(const Group& group) const {
 
 Status Pool::submit(Request& request, const KeyedPlacement& placement) {
     const auto found = group(placement.group);
+    // The failure detector's probes go on, so that `status` tells a stopped proxy from a lost cluster.
+    if (options_.link->is_shut_out() && placement.node != nullptr) {
+        if (!found->open_) TRY(open(*found));
+        request.one_node_only_ = true;
+        return submit_to(request, *found, *placement.node);
+    }
     return submit(request, Placement{found.get(), nullptr, std::nullopt, placement.node});
 }
 

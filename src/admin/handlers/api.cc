@@ -53,6 +53,11 @@ Result<control::ChangeOrder> parse_change(std::string name, Command command, std
     return order;
 }
 
+bool has_stopped(const control::Coordinator& coordinator) {
+    const auto* record = coordinator.surroundings().record;
+    return record != nullptr && !record->stopped().empty();
+}
+
 }  // namespace
 
 Api::Api(control::Coordinator& coordinator, ApiOptions options)
@@ -83,6 +88,7 @@ MigrationAliases Api::aliases() const {
 }
 
 bool Api::is_ready() const {
+    if (has_stopped(coordinator_)) return false;
     // The tenants of a cluster that is up must go on: without the other one only its own tenants fail, here as at any
     // other proxy.
     const auto& surroundings = coordinator_.surroundings();
@@ -244,13 +250,18 @@ Task<json::object> Api::status_without_migrations() {
     out["default_phase"] = routing::to_string(coordinator_.options().default_phase);
     out["epoch"] = coordinator_.epoch().value();
     out["rest_served"] = surroundings.cluster(routing::primary_of(coordinator_.options().default_phase)).is_up();
-    out["record"] = json::object{{"stopped", surroundings.record != nullptr && !surroundings.record->stopped().empty()},
+    out["record"] = json::object{{"stopped", has_stopped(coordinator_)},
                                  {"problems", json::value_from(coordinator_.record_problems())}};
     const auto* catch_all = coordinator_.catch_all();
     out["rest_migration"] = catch_all ? json::value(catch_all->name) : json::value();
     const auto cluster = [this](const control::ClusterView& view, routing::Side side) {
-        auto one = to_json(view.status());
-        one["state"] = control::to_string(coordinator_.health().state_of(side));
+        const auto status = view.status();
+        auto state = coordinator_.health().state_of(side);
+        // A stopped proxy treats both clusters as down.
+        if (has_stopped(coordinator_) && state == control::ClusterState::down && status.nodes_up > 0)
+            state = control::ClusterState::up;
+        auto one = to_json(status);
+        one["state"] = control::to_string(state);
         one["latency"] = latency_json(options_.answers ? options_.answers(side) : metrics::HistogramSnapshot());
         return one;
     };

@@ -221,7 +221,7 @@ std::vector<std::string> alarms_of(const json::value& status) {
     for (const auto& problem : list(status, "record/problems")) {
         if (problem.is_string()) alarms.push_back("RECORD: " + printable(problem.as_string()));
     }
-    // The clusters only look down.
+    // No failover helps here.
     if (truth(status, "record/stopped")) return alarms;
     if (!down.empty()) {
         const auto next = command_for_outage(down);

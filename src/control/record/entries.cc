@@ -25,12 +25,14 @@ namespace {
 constexpr std::string_view kHeadItems = "state/", kHeartbeatItems = "running/", kBypassItems = "bypass/";
 constexpr std::size_t kKeptSerials = 32;
 
-/// Ignores the members that a later release has added.
+/// A later release may add or drop members.
 template <class Entry>
 Entry entry_from(const std::string& text) {
     const auto parsed = boost::json::parse(text);
     auto known = boost::json::value_from(Entry());
-    for (auto& member : known.as_object()) member.value() = parsed.at(member.key());
+    for (auto& member : known.as_object()) {
+        if (const auto* given = parsed.as_object().if_contains(member.key())) member.value() = *given;
+    }
     return boost::json::value_to<Entry>(known);
 }
 

@@ -264,6 +264,8 @@ TEST(Record, ASiteThatReturnsStopsAndKeepsItsWrites) {
             for (const auto& proxy : world.deployment.proxies())
                 EXPECT_THAT(reply_of(proxy, booking(4)), HasSubstr("error"));
             EXPECT_THAT(printed_by(world, {"status"}), HasSubstr("penumbra journal dump"));
+            EXPECT_EQ(scenario.get("/v1/status").at("clusters").at("target").at("state"), "up");
+            EXPECT_FALSE(world.deployment.get("/readyz"));
 
             // A restart without the survivor changes nothing.
             scenario.set_links(Side::target, network::cut);

@@ -34,7 +34,7 @@ export function problemsOf(overview: Overview): Finding[] {
 
   const { record } = overview.status;
   for (const problem of record?.problems ?? []) add(record?.stopped ? "down" : "trouble", capitalised(problem));
-  // The clusters only look down.
+  // No failover helps here.
   if (record?.stopped) return found;
 
   const lost = SIDES.filter((side) => clusters[side].state === "down");
