@@ -552,7 +552,7 @@ TEST(Sample, ADrillToAShadowThatRefusesTheSampleRequiresForce) {
     Scenario::play({}, [](Scenario& scenario) {
         Stock stock(scenario, 10);
         stock.prove();
-        stock.target().cluster().refuse_statements_with("DISTINCT");
+        for (const auto node : stock.target().members()) stock.target().cluster().overload(node, Seconds(30));
         EXPECT_THAT(scenario.world().command({"failover", "acme", "--to", "target"}).output,
                     HasSubstr("could not be compared"));
         EXPECT_EQ(scenario.migration("acme").phase, routing::Phase::shadow_sync);
