@@ -91,7 +91,7 @@ Task<void> RecordWatch::poll(Side side) {
     while (!stop_.requested() && stopped_.empty()) {
         const auto next = Deadline::in(clock, kPollInterval);
         co_await renew(side);
-        if (cluster.awaits_record()) co_await sleep(kPollInterval / 20, &stop_);  // between attempts
+        if (cluster.awaits_record()) co_await sleep(Millis(kPollInterval) / 20, &stop_);  // between attempts
         co_await cluster.changed().wait_until(next, [&cluster] { return cluster.awaits_record(); }, &stop_);
         if (stop_.requested()) break;
         co_await read(side);
@@ -315,7 +315,7 @@ Task<std::vector<Heartbeat>> RecordWatch::await_peers(std::function<bool(const H
         for (const auto& one : chosen)
             are_renewed &= one.count >= first_counts.try_emplace(one.process, one.count).first->second + renewals;
         if (are_renewed || by.passed(Shard::here().now()) || stop_.requested()) co_return chosen;
-        co_await sleep(kPollInterval / 4, &stop_);  // The clusters send no event for a row.
+        co_await sleep(Millis(kPollInterval) / 4, &stop_);  // The clusters send no event for a row.
         co_await refresh();
     }
 }
