@@ -143,7 +143,7 @@ Task<Status> RecordWatch::read_index(Side side) {
             (known != claims_.end() && known->second.version == head.version()))
             continue;
         // The leader has taken these tables over, and this follower has not read yet which rows stay closed.
-        if (head.successor == own.id && own.serial < head.serial) continue;
+        if (!own.id.empty() && head.successor == own.id && own.serial < head.serial) continue;
         AWAIT_VALUE(const auto tables, site.table.read(head.part(), std::string(TableClaims::kItem)));
         CO_TRY(auto body, RecordBody::decode(tables));
         claims_[head.state] = {head.version(), std::move(body.claims)};
