@@ -159,7 +159,7 @@ bool BackgroundChecker::has_guessed_ttl() const {
 /// fault of a cluster that began soon after its copy.
 void BackgroundChecker::check_scans() {
     const auto& migrations = world_.view.migrations;
-    const bool scans_always = world_.features.has(Feature::continuous_verify) || world_.features.has_outsiders();
+    const bool scans_always = world_.features.has(Feature::continuous_verify) || world_.features.has_default_watches();
     const auto is_working = [](const MigrationView& migration) {
         return migration.has_job || (migration.is_shadowed() && migration.sync != "in_step");
     };

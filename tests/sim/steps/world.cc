@@ -43,7 +43,7 @@ Words flags_of(const Features& features, Dice& dice, const Site& source, const S
     set("--hold-timeout", seconds(kHoldTimeout));
     set("--late-writes", seconds(kLateWrites));
     set("--unmergeable-reads", "refuse");
-    if (!features.has_outsiders()) {
+    if (!features.has_default_watches()) {
         set("--expected-clients", "*");
         set("--verify.standby-rows-per-second", "0");
     }

@@ -65,6 +65,7 @@ enum class Feature : std::uint8_t {
     second_state,
     bypassing_writer,
     returning_site,
+    default_watches,
 };
 
 /// Each seed turns on a random subset, so that rare combinations are frequent in some rounds.
@@ -78,9 +79,10 @@ class Features {
     bool is_never_quiet() const {
         return has(Feature::slow_reads) || has(Feature::steady_timeouts) || has(Feature::steady_appends);
     }
-    /// Whether somebody else connects to the clusters, so that Penumbra watches their clients and standbys.
-    bool has_outsiders() const {
-        return has(Feature::second_state) || has(Feature::bypassing_writer) || has(Feature::returning_site);
+    /// Whether Penumbra lists the clusters' clients and compares its standbys continuously, as it does by default.
+    bool has_default_watches() const {
+        return has(Feature::default_watches) || has(Feature::second_state) || has(Feature::bypassing_writer) ||
+               has(Feature::returning_site);
     }
     std::vector<std::string_view> names() const;
 
