@@ -45,6 +45,25 @@ Result<std::vector<sync::OwedResync>> read_rows(const journal::Journal& journal,
     return std::move(std::get<sync::OwedStatement>(owed).rows);
 }
 
+/// The replay would wait a long time for a table that the write's cluster lacks, and then reject the write again.
+Task<Status> check_tables_exist(const Surroundings* with, journal::EntryInfo entry, std::vector<sync::OwedResync> rows,
+                                Deadline by) {
+    const bool is_for_target = entry.stream == sync::write_stream(routing::Side::target);
+    const auto side = is_for_target ? routing::Side::target : routing::Side::source;
+    const auto is_missing = [&](const sync::OwedResync& row) {
+        const auto own = with->cluster(side).schema();
+        const auto other = with->cluster(routing::other(side)).schema();
+        return own && other && !own->table(row.keyspace, row.table) && other->table(row.keyspace, row.table);
+    };
+    if (std::ranges::none_of(rows, is_missing)) co_return ok();
+    // The operator may have created it a moment ago.
+    AWAIT_OK(with->cluster(side).see_schema(by));
+    const auto missing = std::ranges::find_if(rows, is_missing);
+    if (missing == rows.end()) co_return ok();
+    co_return fail(Errc::conflict, fmt::format("the {} lacks {}.{}; `penumbra schema copy` creates it",
+                                               routing::to_string(side), missing->keyspace, missing->table));
+}
+
 /// A failover takes the resync of a row for an unacknowledged write. It lists a range as at risk.
 Task<Result<std::vector<journal::EntryId>>> resync_as_ranges(journal::Journal* journal, journal::EntryInfo entry,
                                                              std::vector<sync::OwedResync> rows) {
@@ -129,6 +148,15 @@ Task<Result<std::vector<journal::EntryId>>> SetAside::resync_instead(journal::Se
 
 Task<Result<std::vector<journal::EntryId>>> SetAside::act(Action action, journal::SetAsideEntry entry) {
     const auto id = entry.entry.id;
+    if (action != Action::drop) {
+        auto read = [&journal = journal_, id] { return read_rows(journal, id); };
+        // The action itself deals with an entry that cannot be read.
+        auto rows = co_await call_on(background_, std::move(read));
+        const auto by = Deadline::in(Shard::here().clock(), coordinator_.options().look_timeout);
+        if (rows) {
+            AWAIT_OK(check_tables_exist(&coordinator_.surroundings(), entry.entry, std::move(*rows), by));
+        }
+    }
     if (action == Action::resync) {
         AWAIT_OK(keep_key_only_inserts(entry.entry));
         co_return co_await resync_instead(std::move(entry));

@@ -29,15 +29,27 @@ Result<Reply> PhaseStepper::change_phase(const Request& request) {
     const auto begun = Clock::system().now();
     auto reply = session_.client().send(request);
     // The verify of a large migration outlasts the request that started it.
+    std::optional<SteadyTime> give_up_at;
     while (reply && has_number(reply.value().document, "comparison")) {
         const auto comparison = count(reply.value().document, "comparison");
         TRY(auto job, session_.client().send({Method::get, fmt::format("/v1/jobs/{}", comparison)}));
-        if (job.refused() || !std::holds_alternative<Reply>(jobs_.watch(std::move(job)))) break;
+        if (job.refused()) break;
+        const auto watched = jobs_.watch(std::move(job));
+        const auto* ended = std::get_if<Reply>(&watched);
+        if (!ended) break;
         auto repeated = request;
         repeated.body["comparison"] = comparison;
+        // An operator who stops the verify does not want the change.
+        if (text(ended->document, "state") == "cancelled") repeated.body["force"] = false;
         reply = session_.client().send(repeated);
-        // A new leader has started another verify. The same one is named again only if another job keeps it waiting.
-        if (reply && count(reply.value().document, "comparison") == comparison) break;
+        // After a change of leader the reply names another verify. The same one means that something else is in the
+        // way.
+        if (!reply || count(reply.value().document, "comparison") != comparison) continue;
+        const auto& refusal = reply.value().document;
+        if (!give_up_at)
+            give_up_at = Clock::system().now() + std::min<Nanos>(session_.around().gate_patience, Seconds(30));
+        if ((has_closed_gate(refusal) && !opens_by_itself(refusal)) || Clock::system().now() >= *give_up_at) break;
+        std::this_thread::sleep_for(session_.around().poll_interval * 4);
     }
     if (reply && !reply.value().refused()) {
         const auto& document = reply.value().document;

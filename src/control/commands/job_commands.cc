@@ -71,7 +71,7 @@ Task<Result<JobView>> JobCommands::stop(JobId id, std::string by) {
     if (view.record.state != JobState::running) co_return view;
     const auto scope = view.record.scope;
     const auto deadline = Deadline::in(Shard::here().clock(), options_.job_stop_timeout);
-    // Otherwise the next doubt would start the verify again, such as that of a restart. The job's end stores this.
+    // Otherwise the doubt of a restart would start the verify again. The job's end stores this.
     if (is_running(scope, id)) {
         book_.note(scope, event::VerifyStopped{});
         AWAIT_OK(jobs_.stop(scope, deadline));

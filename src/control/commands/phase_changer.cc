@@ -1,5 +1,7 @@
 #include "control/commands/phase_changer.h"
 
+#include <algorithm>
+#include <array>
 #include <utility>
 
 #include <fmt/format.h>
@@ -33,6 +35,15 @@ bool awaits_repair(const Move& move, const Migration& migration, const Facts& fa
            std::ranges::all_of(gates, ends_with_repair);
 }
 
+/// Whether a change to target_only starts its verify. A forced one does too, unless a closed gate rules that out.
+bool may_compare(const std::vector<GateResult>& gates, bool is_forced) {
+    constexpr std::array kRequired{MoveGate::target_reachable, MoveGate::verified, MoveGate::no_job_running,
+                                   MoveGate::source_compared};
+    return std::ranges::all_of(gates, [&](const GateResult& gate) {
+        return gate.passed || (is_forced && !std::ranges::contains(kRequired, gate.gate));
+    });
+}
+
 /// A dry run cannot know the result of that repair, so its gate stays closed.
 void announce_repair(std::vector<GateResult>& gates, const Migration& migration) {
     for (auto& gate : gates) {
@@ -59,6 +70,7 @@ Task<ChangeReport> PhaseChanger::change(ChangeOrder order) {
             co_return co_await confirm(*now, std::move(order));
     }
     auto comparison = take_comparison(order);
+    const bool is_continued = comparison.has_value();
     auto lacks = Lacks::end_of_job;
     ChangeReport report;
     if (!comparison) {
@@ -75,11 +87,12 @@ Task<ChangeReport> PhaseChanger::change(ChangeOrder order) {
         const VerifyExtent extent{.restarts = !repairs, .skips_proven_rows = repairs};
         const auto job = co_await jobs_.start(report.migration, JobKind::verify, repairs, pace, order.by,
                                               RepairMandate::automatic, extent);
-        if (!job) {
+        if (!job && !order.force) {
             report.refusal = job.error();
             co_return report;
         }
-        if (!repairs) comparison = Comparison{job.value().record.id, job.value().record.started_at};
+        if (!job) log_.warn("a forced change goes on without its verify", {kv("error", job.error())});
+        if (job && !repairs) comparison = Comparison{job.value().record.id, job.value().record.started_at};
     }
     const auto ended = co_await jobs_.wait(id, Deadline::in(Shard::here().clock(), options_.compare_wait));
     if (!ended)
@@ -87,7 +100,9 @@ Task<ChangeReport> PhaseChanger::change(ChangeOrder order) {
                   {kv("migration", found.value().name)});
     const auto compared_since = comparison.transform([](const Comparison& one) { return one.started_at; });
     report = co_await try_change(std::move(order), nullptr, compared_since);
-    if (report.refusal && comparison && !ended) {
+    // An obstacle may pass within seconds, and a long verify should not have been in vain.
+    const auto* const after = book_.find(id);
+    if (report.refusal && comparison && (!ended || (is_continued && after && is_verified(*after)))) {
         comparisons_.insert_or_assign(id, *comparison);
         report.comparison = comparison->job;
     }
@@ -97,7 +112,7 @@ Task<ChangeReport> PhaseChanger::change(ChangeOrder order) {
 std::optional<PhaseChanger::Comparison> PhaseChanger::take_comparison(const ChangeOrder& order) {
     constexpr WallMicros kRepeatWithin = Micros(Seconds(60)).count();
     const auto found = book_.lookup(order.migration);
-    if (!found || !order.comparison || order.dry_run || order.force) return std::nullopt;
+    if (!found || !order.comparison || order.dry_run) return std::nullopt;
     const auto& migration = found.value();
     const auto kept = comparisons_.find(migration.id);
     if (kept == comparisons_.end() || kept->second.job != *order.comparison) return std::nullopt;
@@ -250,7 +265,7 @@ Task<ChangeReport> PhaseChanger::try_change(ChangeOrder order, Lacks* lacks, std
         }
         if (order.dry_run && needs_repair) announce_repair(report.gates, *latest);
         if (move.to == Phase::target_only) {
-            if (can_verify && all_passed(report.gates)) {
+            if (lacks && !order.dry_run && !refusal && may_compare(report.gates, order.force)) {
                 *lacks = Lacks::verify;
                 co_return report;
             }
@@ -268,7 +283,8 @@ Task<ChangeReport> PhaseChanger::try_change(ChangeOrder order, Lacks* lacks, std
             if (compared.passed) compared = compared_since_gate(*book_.find(migration.id), compared_since);
             entry.gates = report.gates;
         }
-        if (!all_passed(report.gates) && !order.force) {
+        const bool is_comparing = compared_since && facts.running;
+        if (!all_passed(report.gates) && (!order.force || is_comparing)) {
             refusal = Error(Errc::conflict, fmt::format("{} stays in {}: {}", migration.name,
                                                         routing::to_string(move.from), first_closed(report.gates)));
         }
@@ -292,6 +308,12 @@ Task<ChangeReport> PhaseChanger::try_change(ChangeOrder order, Lacks* lacks, std
     }
     entry.id = begun.value();
     options_.step("audited");
+    const auto is_uncompared = [](const GateResult& gate) {
+        return gate.gate == MoveGate::source_compared && !gate.passed;
+    };
+    // A cleanup must know that the source may have rows of its own.
+    if (std::ranges::any_of(report.gates, is_uncompared))
+        book_.note(migration.id, event::WritesLost{"`complete` was forced without equal clusters", true});
     const auto done = co_await fence_.change_or_fail_over(migration.id, planned.value(), order.force, &report);
     if (done) {
         changes_done_.add();

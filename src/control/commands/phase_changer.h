@@ -28,7 +28,7 @@ class PhaseChanger {
           fence_(fence),
           record_(record) {}
 
-    /// Unless it is forced, a change to target_only first compares the clusters, and a way back first repairs a source
+    /// A change to target_only first compares the clusters. Unless it is forced, a way back first repairs a source
     /// that is in doubt.
     Task<ChangeReport> change(ChangeOrder order);
     /// Confirms a restored migration in the phase that the clusters have recorded, unless an operator was quicker.

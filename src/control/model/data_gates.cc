@@ -134,6 +134,7 @@ GateResult compared_gate(const Migration& migration, bool source_is_up) {
     if (migration.verify.state == VerifyState::running) return {kGate, false, "a verify is running", Remedy::await_job};
     if (migration.verify.state == VerifyState::differences)
         return {kGate, false, fmt::format("the clusters differ; `penumbra verify {}` lists the rows", migration.name)};
+    if (!is_verified(migration)) return {kGate, true, "not checked, because the source is not verified"};
     return {kGate, true, "both clusters are compared before the change"};
 }
 

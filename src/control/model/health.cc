@@ -316,7 +316,8 @@ void Assessment::report_state() {
     if (sync_.unread_replicas && verify.state == VerifyState::failed && !verify.was_stopped() && !facts_.job)
         return say(Severity::trouble, failed("verify", verify.error));
     if (health_.sync == SyncState::unknown && !awaits_first_verify())
-        return say(Severity::trouble, health_.unknown_reason);
+        return say(Severity::trouble,
+                   health_.unknown_reason + (sync_.is_verify_stopped ? "; an operator has stopped the verify" : ""));
     if (!facts_.overdue_expiry.empty()) return say(Severity::trouble, facts_.overdue_expiry);
     if (facts_.lost_ttls > 0)
         return say(Severity::trouble, plural(facts_.lost_ttls, "key-only row") + " lost the TTL on the shadow");

@@ -398,6 +398,8 @@ class Transition {
     void doubt(Doubt doubt) {
         if (!is_shadowed() || doubt.rows.empty()) return;
         doubt.since = now_;
+        // The operator has stopped the verify of the earlier doubts. A restart of Penumbra must not undo that.
+        sync_.is_verify_stopped &= doubt.cause == Cause::in_flight;
         outdate_verify(doubt.why);
         sync_.doubts.add(std::move(doubt));
         settle_proof();

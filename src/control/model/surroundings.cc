@@ -5,8 +5,8 @@
 #include <optional>
 
 #include "base/inject.h"
-#include "control/model/read_repair.h"
 #include "control/model/shadow_state.h"
+#include "sync/io/read_repair.h"
 #include "sync/jobs/cleanup.h"
 #include "sync/jobs/copy.h"
 #include "sync/jobs/verify.h"
@@ -245,7 +245,7 @@ sync::WantedViews wanted_views(const Migration& migration, bool is_shadow_copied
 /// Whether a read at ALL leaves the replicas of one of the tables as different as they were.
 bool lacks_read_repair(const sync::Pair& pair) {
     const auto schema = pair.from.schema();
-    const auto is_unrepaired = [](const cql::Table* table) { return !repairs_on_read(*table); };
+    const auto is_unrepaired = [](const cql::Table* table) { return !sync::repairs_on_read(*table); };
     return schema && std::ranges::any_of(sync::tables_in_scope(*schema, pair.scope, pair.tenant_column), is_unrepaired);
 }
 

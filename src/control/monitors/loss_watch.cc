@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "base/inject.h"
+#include "sync/io/read_repair.h"
 #include "sync/io/truncation.h"
 #include "sync/rows/schema_check.h"
 
@@ -233,7 +234,7 @@ void LossWatch::note(const sync::Finding& finding) {
     }
     const auto schema = of(shadow).cluster->schema();
     const auto* own_table = schema ? schema->table(finding.table.first, finding.table.second) : nullptr;
-    const bool is_repaired_on_read = own_table == nullptr || repairs_on_read(*own_table);
+    const bool is_repaired_on_read = own_table == nullptr || sync::repairs_on_read(*own_table);
     std::vector<std::string_view> noted;
     for (const auto id : finding.scopes) {
         const auto* migration = book_.find(id);

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "sync/evidence/recent_writes.h"
+#include "sync/io/read_repair.h"
 #include "sync/rows/schema_check.h"
 
 namespace penumbra::control {
@@ -20,7 +21,7 @@ ReplicaRows replica_rows(const std::vector<const cql::Table*>& tables, const Key
     sync::Extent::Tables unrepaired;
     for (const auto* table : tables) {
         if (const auto tokens = ranges.find(table->keyspace); tokens != ranges.end())
-            (repairs_on_read(*table) ? repaired : unrepaired)[{table->keyspace, table->name}] = tokens->second;
+            (sync::repairs_on_read(*table) ? repaired : unrepaired)[{table->keyspace, table->name}] = tokens->second;
     }
     return {sync::Extent(std::move(repaired)), sync::Extent(std::move(unrepaired))};
 }

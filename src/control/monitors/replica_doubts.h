@@ -6,7 +6,6 @@
 #include <string_view>
 #include <vector>
 
-#include "control/model/read_repair.h"
 #include "control/store/book.h"
 #include "cql/schema/schema.h"
 #include "sync/rows/extent.h"

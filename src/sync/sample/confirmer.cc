@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "sync/io/read_repair.h"
 #include "sync/reconcile/reconciler.h"
 
 namespace penumbra::sync {
@@ -34,6 +35,9 @@ Task<Status> Confirmer::settle(ShapePtr shape, RowKey key) {
 }
 
 Task<Result<Report>> Confirmer::confirm(ShapePtr shape, std::vector<RowKey> keys) {
+    // The shadow has the rows of every replica of the primary, and there a quorum may still lack some.
+    work_.options.every_replica.reset();
+    if (!repairs_on_read(shape->table())) work_.options.every_replica = EveryReplica{.side = work_.pair.primary};
     RowComparer rows(work_, Fix::report);
     const auto suspects = suspects_of(std::exchange(keys, {}));
     AWAIT_OK(rows.read_both(shape, suspects));

@@ -331,7 +331,8 @@ TEST(Authority, UndoRestoresNoRowThatTheFormerPrimaryHasDeleted) {
         world.write_directly(Side::source, partition, deletion(partition.table(), 0));
         succeed(world, {"verify", "acme", "--repair", "--discard-newer"});
         scenario.change_primary("acme");
-        succeed(world, {"undo", "restore", "acme", "--all"});
+        EXPECT_THAT(world.command({"undo", "restore", "acme", "--all"}).output,
+                    ::testing::HasSubstr("kept in the undo log"));
         scenario.expect_nothing_lost("acme");
     });
 }

@@ -123,6 +123,19 @@ TEST(LeftBehind, CompleteOutlastsItsRequestAndNoLaterCommandReusesItsVerify) {
     });
 }
 
+TEST(LeftBehind, AForcedCompleteComparesTooAndACleanupKnowsTheResult) {
+    Scenario::play({}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        Clicks clicks(scenario);
+        succeed(world, {"run", "acme"});
+        clicks.add_to_source(0, 5);
+        succeed(world, {"complete", "acme", "--force", "--reason", "a test"});
+        EXPECT_THAT(clicks.outcomes_of("verify"), testing::ElementsAre("failed", "done"));
+        EXPECT_EQ(world.command({"cleanup", "acme", "--confirm", "acme"}).status, 1);
+        EXPECT_EQ(clicks.rows_on(Side::source), 5);
+    });
+}
+
 TEST(LeftBehind, RunMovesRowsThatOnlyOneReplicaHas) {
     for (const auto& features : {Words{"replicas"}, Words{"replicas", "fleet"}}) {
         Scenario::play(features, [](Scenario& scenario) {
@@ -198,27 +211,31 @@ TEST(LeftBehind, TheFirstVerifyKeepsItsProgressWhenANodeDies) {
 }
 
 TEST(LeftBehind, RetryAndResyncFailIfTheClusterRejectsTheWritesAgain) {
-    Scenario::play({}, [](Scenario& scenario) {
-        auto& world = scenario.world();
-        Clicks clicks(scenario);
-        succeed(world, {"run", "acme", "--until", "shadow_sync"});
-        world.site(Side::target).execute("DROP TABLE shop.clicks");
-        Client client(world.deployment.contact_points());
-        for (int id = 0; id < 3; ++id) EXPECT_TRUE(client.execute({Clicks::insert(id)}));
-        Scenario::await("the rejections", Seconds(60), [&] { return scenario.migration("acme").rejected == 3; });
-        for (const std::string action : {"retry", "resync"}) {
-            const auto result = world.command({"rejected", action, "acme", "-o", "json"});
-            EXPECT_EQ(result.status, 1) << action;
-            const auto report = boost::json::parse(result.output);
-            EXPECT_THAT(cli::list(report, "done"), testing::IsEmpty()) << report;
-            EXPECT_THAT(cli::list(report, "failed"), testing::SizeIs(3)) << report;
-            EXPECT_EQ(cli::count(report, "left"), 3) << report;
-            EXPECT_THAT(clicks.outcomes_of("set-aside " + action), testing::ElementsAre("failed"));
-        }
-        succeed(world, {"schema", "copy"});
-        succeed(world, {"rejected", "retry", "acme"});
-        EXPECT_EQ(clicks.rows_on(Side::target), 3);
-    });
+    for (const bool lacks_table : {true, false}) {
+        Scenario::play({}, [&](Scenario& scenario) {
+            auto& world = scenario.world();
+            auto& target = world.site(Side::target);
+            Clicks clicks(scenario);
+            succeed(world, {"run", "acme", "--until", "shadow_sync"});
+            lacks_table ? target.execute("DROP TABLE shop.clicks") : target.cluster().refuse_writes(Seconds(3600));
+            Client client(world.deployment.contact_points());
+            for (int id = 0; id < 3; ++id) EXPECT_TRUE(client.execute({Clicks::insert(id)}));
+            Scenario::await("the rejections", Seconds(400), [&] { return scenario.migration("acme").rejected == 3; });
+            for (const std::string action : {"retry", "resync"}) {
+                const auto result = world.command({"rejected", action, "acme", "-o", "json"});
+                EXPECT_EQ(result.status, 1) << action;
+                const auto report = boost::json::parse(result.output);
+                EXPECT_THAT(cli::list(report, "done"), testing::IsEmpty()) << report;
+                EXPECT_THAT(cli::list(report, "failed"), testing::SizeIs(3)) << report;
+                EXPECT_EQ(cli::count(report, "left"), 3) << report;
+                EXPECT_THAT(clicks.outcomes_of("set-aside " + action), testing::ElementsAre("failed"));
+            }
+            target.cluster().heal();
+            succeed(world, {"schema", "copy"});
+            succeed(world, {"rejected", "retry", "acme"});
+            EXPECT_EQ(clicks.rows_on(Side::target), 3);
+        });
+    }
 }
 
 TEST(LeftBehind, ARefusedSchemaCopyIsNotAuditedAsDone) {
@@ -244,16 +261,28 @@ TEST(LeftBehind, AStoppedVerifyStaysStoppedAfterACrash) {
         succeed(world, {"verify", "acme", "--rate", "1", "--detach"});
         EXPECT_THAT(clicks.outcomes_of("verify"), testing::ElementsAre("started"));
         succeed(world, {"job", "stop", "acme"});
-        // The cluster's restart is a new doubt, which would otherwise start a verify.
         scenario.write("acme");
-        scenario.deployment().kill(scenario.deployment().proxies().front());
-        world.site(Side::target).kill_all();
-        std::this_thread::sleep_for(Seconds(2));
-        world.site(Side::target).start();
+        auto& proxy = scenario.deployment().proxies().front();
+        // A write is in flight at the crash, so the next start has a doubt.
+        world.disturbances.mark();
+        world.site(Side::source).cluster().delay_responses_to_writes_with("clicks", Seconds(1));
+        std::jthread writer(
+            [&] { EXPECT_FALSE(Client(world.deployment.contact_points()).execute({Clicks::insert(100)})); });
+        std::this_thread::sleep_for(Millis(500));
+        scenario.deployment().kill(proxy);
+        writer.join();
         scenario.deployment().start_all();
         std::this_thread::sleep_for(Seconds(90));
         EXPECT_THAT(clicks.outcomes_of("verify"), testing::ElementsAre("stopped"));
-        succeed(world, {"run", "acme"});
+        EXPECT_THAT(clicks.shown("health/summary"), HasSubstr("an operator has stopped the verify"));
+
+        scenario.write("acme");
+        world.disturbances.mark();
+        world.site(Side::target).kill_all();
+        std::this_thread::sleep_for(Seconds(2));
+        world.site(Side::target).start();
+        Scenario::await("the verify of a new doubt", Seconds(90),
+                        [&] { return clicks.shown("health/sync") == "in_step"; });
     });
 }
 

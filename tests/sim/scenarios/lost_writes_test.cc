@@ -140,7 +140,8 @@ TEST(LostWrites, TheAdvisedFailoverKeepsThem) {
 
         standby.run("next_command");
         standby.expect_on_both(rows);
-        succeed(world, {"undo", "restore", "acme", "--all"});
+        EXPECT_THAT(world.command({"undo", "restore", "acme", "--all"}).output,
+                    ::testing::HasSubstr("kept in the undo log"));
         standby.expect_on_both(rows);
     });
 }

@@ -63,7 +63,8 @@ TEST(Repair, ARetriedWriteRestoresNoDeletedRowUnderTheNextLeader) {
         reject_a_row_and_delete_it(scenario);
         auto& former = scenario.leader();
         scenario.set_links(Side::target, network::cut);
-        succeed(scenario.world(), {"rejected", "retry", "acme"});
+        EXPECT_THAT(scenario.world().command({"rejected", "retry", "acme"}).output,
+                    ::testing::HasSubstr("1 write still pending"));
         scenario.avoid(former);
         ASSERT_TRUE(scenario.deployment().stop(former));
         scenario.set_links(Side::target, network::open);
@@ -235,7 +236,8 @@ TEST(Repair, UndoOfAllLeavesOutACounterThatHadPendingUpdates) {
         scenario.set_links(Side::target, network::open);
         Scenario::await("the resync", Seconds(60), [&] { return scenario.migration("acme").pending == 0; });
         ASSERT_THAT(world.command({"undo", "export", "acme"}).output, ::testing::HasSubstr("n = n + 7"));
-        succeed(world, {"undo", "restore", "acme", "--all"});
+        EXPECT_THAT(world.command({"undo", "restore", "acme", "--all"}).output,
+                    ::testing::HasSubstr("kept in the undo log"));
         EXPECT_EQ(world.site(Side::source).cluster().read("SELECT n FROM shop.tallies").value().print(), "(4)");
     });
 }
@@ -243,7 +245,8 @@ TEST(Repair, UndoOfAllLeavesOutACounterThatHadPendingUpdates) {
 void expect_undo_restores_no_row(Scenario& scenario) {
     auto& world = scenario.world();
     ASSERT_THAT(world.command({"undo", "export", "acme"}).output, ::testing::HasSubstr("SET n = 1"));
-    succeed(world, {"undo", "restore", "acme", "--all"});
+    EXPECT_THAT(world.command({"undo", "restore", "acme", "--all"}).output,
+                ::testing::HasSubstr("kept in the undo log"));
     EXPECT_TRUE(world.rows_on(Side::source, scenario.partition("acme")).empty());
 }
 
@@ -300,7 +303,8 @@ TEST(Repair, ARetryOutlivesACrash) {
         auto& deployment = scenario.deployment();
         reject_a_row_and_delete_it(scenario);
         scenario.set_links(Side::target, network::cut);
-        EXPECT_TRUE(scenario.world().command({"rejected", "retry", "acme"}).succeeded());
+        EXPECT_THAT(scenario.world().command({"rejected", "retry", "acme"}).output,
+                    ::testing::HasSubstr("1 write still pending"));
         deployment.kill(deployment.proxies().front());
         scenario.set_links(Side::target, network::open);
         deployment.start_all();

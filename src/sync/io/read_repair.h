@@ -2,7 +2,7 @@
 
 #include "cql/schema/schema.h"
 
-namespace penumbra::control {
+namespace penumbra::sync {
 
 /// Whether a read at ALL gives the table's rows to the replicas that lack them.
 inline bool repairs_on_read(const cql::Table& table) {
@@ -10,4 +10,4 @@ inline bool repairs_on_read(const cql::Table& table) {
     return option == table.options.end() || option->second != "'NONE'";
 }
 
-}  // namespace penumbra::control
+}  // namespace penumbra::sync
