@@ -103,7 +103,7 @@ std::unique_ptr<Session> Cluster::record_session() {
 
 void Cluster::guard_returns() {
     guards_returns_ = true;
-    if (topology() && !is_connected()) begin_outage();
+    if (topology()) begin_outage();
 }
 
 void Cluster::begin_outage() {

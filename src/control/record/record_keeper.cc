@@ -118,25 +118,65 @@ Task<Status> RecordKeeper::review() {
     }
     see_bypasses();
     const auto is_known = [&](Side side) { return watch.view(side).is_current || with_.book.cluster(side).is_retired; };
+    has_met_original_ |= own().is_restored && watch.is_running(own().id);
+    if (has_met_original_) co_return ok();
     // Otherwise the former proxies may only be cut off from this one, and an operator decides.
-    if (own().is_restored && std::ranges::all_of(routing::kSides, is_known) && !watch.is_running(own().id))
-        AWAIT_OK(take_over_backup());
+    if (own().is_restored && std::ranges::all_of(routing::kSides, is_known)) AWAIT_OK(take_over_backup());
+    if (routing::primary_of(with_.default_phase) == Side::target) AWAIT_OK(replace_only_state());
     co_return ok();
 }
 
 /// A deposed leader also sees unknown serials, but cannot store its verdict.
 Task<Status> RecordKeeper::check_serials() {
     const auto latest = with_.watch->newest(own().id);
-    const auto why =
-        latest && with_.fleet != nullptr && own().stopped.empty() ? why_superseded(own(), latest->head) : "";
+    if (!latest || !own().stopped.empty()) co_return ok();
+    auto why = with_.fleet != nullptr ? why_superseded(own(), latest->head) : "";
+    if (why.empty() && own().serials.empty() && !own().is_restored && latest->head.serial > own().serial) {
+        AWAIT_VALUE(why, why_behind(*latest));
+    }
     if (why.empty()) co_return ok();
     own().stopped = why;
     with_.watch->follow(nullptr);
     auto stored = co_await with_.book.flush();
-    if (stored) with_.watch->stop_routing(why);
-    if (!stored) own().stopped.clear();
+    if (stored || with_.fleet == nullptr) {
+        with_.watch->stop_routing(why);
+    } else {
+        own().stopped.clear();
+    }
     with_.watch->follow(&own());
     co_return stored;
+}
+
+Task<Result<std::string>> RecordKeeper::why_behind(RecordWatch::Newest latest) {
+    AWAIT_VALUE(const auto recorded, read_body(std::move(latest)));
+    const auto moved_of = [](const RecordBody& body) {
+        std::map<std::string, Phase> phases;
+        for (const auto& [key, scope] : body.scopes) {
+            if (routing::primary_of(scope.phase) == Side::target) phases[key] = scope.phase;
+        }
+        return phases;
+    };
+    const bool is_equal = moved_of(recorded) == moved_of(body_of(with_.book.pointers(), {}));
+    co_return std::string(is_equal ? "" : "the clusters have recorded later phases than this state has");
+}
+
+Task<Status> RecordKeeper::replace_only_state() {
+    const auto& watch = *with_.watch;
+    const auto& view = watch.view(Side::target);
+    if (own().serial > 0 || schemas()[0] || !view.is_current) co_return ok();
+    std::set<std::string> states;
+    for (const auto& head : view.index.heads) {
+        if (watch.newest(head.state)->head.successor.empty()) states.insert(head.state);
+    }
+    if (states.size() != 1) co_return ok();
+    bool may_run = false;
+    for (const auto& one : view.index.heartbeats) {
+        if (one.state != *states.begin()) continue;
+        may_run = true;
+        has_met_original_ |= first_counts_.try_emplace(one.process, one.count).first->second != one.count;
+    }
+    if (may_run) co_return ok();
+    co_return co_await take_over_from(*states.begin(), false);
 }
 
 void RecordKeeper::see_bypasses() {
@@ -337,14 +377,20 @@ Task<Result<RecordKeeper::Change>> RecordKeeper::announce(std::vector<routing::S
     const auto closed_before = with_.book.service.unconfirmed;
     const bool was_restored = own().is_restored;
     if (was_restored) AWAIT_OK(take_over_backup());
+    // A backup of an earlier release has no id.
+    if (with_.book.service.was_restored && urgency == Urgency::failover) AWAIT_OK(replace_only_state());
     std::vector<Migration> changed;
-    std::set<std::string> owners;
+    std::set<std::string> owners, shadowers;
     bool begins_shadowing = false;
     for (const auto id : ids) {
         const auto* migration = with_.book.find(id);
         if (migration == nullptr) continue;
         begins_shadowing |= Move{migration->phase, to}.begins_shadowing();
         if (migration->sync.is_unconfirmed || to > migration->phase) owners.merge(watch.owners_of(migration->scope));
+        if (migration->sync.is_unconfirmed || Move{migration->phase, to}.begins_shadowing()) {
+            for (const auto& [state, has_moved] : watch.shadowers_of(migration->scope))
+                (has_moved ? owners : shadowers).insert(state);
+        }
         changed.push_back({.id = id, .scope = migration->scope, .phase = to});
     }
     owners.erase(own().id);
@@ -354,9 +400,12 @@ Task<Result<RecordKeeper::Change>> RecordKeeper::announce(std::vector<routing::S
             co_await watch.await_peers([&state](const Heartbeat& peer) { return peer.state == state; });
         if (!running.empty() || urgency == Urgency::planned)
             co_return fail(Errc::conflict,
-                           "another state has moved rows of these tables, and may be running; see `penumbra status`");
+                           "another state routes these tables; see `penumbra status`. If it is lost, --force takes its "
+                           "tables over");
         AWAIT_OK(take_over_from(state, true));
     }
+    // If one of them returned, it would replay its journal into rows that are no longer its own.
+    for (const auto& state : shadowers) AWAIT_OK(take_over_from(state, false));
     if (was_restored || with_.book.service.unconfirmed != closed_before) co_await with_.publish();
 
     // During a wave the tables only accumulate, so a change costs nothing for each other migration.
@@ -477,6 +526,7 @@ Task<Status> RecordKeeper::take_over_from(std::string state, bool closes_rows) {
     }
     next_serial();
     AWAIT_OK(book.flush());
+    log_.warn("this state replaces one that has stopped", {kv("state", state)});
     if (closes_rows) {
         AWAIT_OK(store_takeover("this state routes the tables of a lost one", true));
         co_await with_.publish();
@@ -486,7 +536,7 @@ Task<Status> RecordKeeper::take_over_from(std::string state, bool closes_rows) {
                     .serial = own().serial,
                     .successor = own().id};
     for (const auto side : routing::kSides) {
-        head.source = watch.source_mark(side);
+        head.source = {side == Side::source, latest->head.source.hosts};
         const RecordTable::Changes entry{{head.item(), to_record_value(head)}};
         if (can_write(side)) AWAIT_OK(watch.table(side).write(std::string(RecordIndex::kPart), entry, head.serial));
     }
@@ -521,6 +571,9 @@ Task<void> RecordKeeper::erase_obsolete_entries() {
 std::vector<std::string> RecordKeeper::problems() const {
     if (with_.watch == nullptr) return {};
     auto found = with_.watch->problems();
+    if (own().is_restored && has_met_original_)
+        found.emplace_back(
+            "this state is a backup of one that was running. To replace that one, stop it and restart this proxy");
     std::vector<std::string> missing;
     for (const auto& [key, text] : own().missing) {
         const auto space = text.find(' ');

@@ -72,6 +72,10 @@ class RecordKeeper {
     RecordHead head_for(routing::Side side, bool is_complete) const;
     Task<Status> review();
     Task<Status> check_serials();
+    /// A state without its last serials must have the moved phases that the record has.
+    Task<Result<std::string>> why_behind(RecordWatch::Newest latest);
+    /// Without the source, no claim shows whom a new state replaces. It does if the target knows only one.
+    Task<Status> replace_only_state();
     void see_bypasses();
     bool match_missing();
     void update_body();
@@ -96,6 +100,9 @@ class RecordKeeper {
     std::array<std::optional<Written>, 2> written_;  ///< by Side; nothing: unknown
     std::map<routing::ScopeId, routing::Phase> to_learn_;
     std::size_t changes_ = 0;
+    /// The state that this one would replace was alive. Its next restart must not hand it the clusters.
+    bool has_met_original_ = false;
+    std::map<std::string, std::uint64_t> first_counts_;  ///< of the heartbeats that replace_only_state() has seen
     Turnstile taking_over_;
     Notifier change_ended_;
     Log log_{"control"};

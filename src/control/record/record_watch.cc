@@ -37,6 +37,10 @@ RecordWatch::RecordWatch(Options options)
 Task<void> RecordWatch::start() {
     for (auto* cluster : options_.clusters) cluster->guard_returns();
     co_await refresh();
+    while (std::ranges::any_of(options_.clusters, &cluster::Cluster::awaits_record)) {
+        co_await sleep(Millis(kPollInterval) / 20);  // between attempts, which read() limits
+        co_await refresh();
+    }
     for (const auto side : routing::kSides) co_await replace_predecessor(side);
     const auto own = identity().value_or(StateIdentity());
     const bool may_override = options_.is_forced && !why_stopped().empty();
@@ -174,6 +178,8 @@ Task<void> RecordWatch::read(Side side) {
     if (gives_up) seen.index.heartbeats.clear();
 
     std::erase_if(claims_, [this](const auto& one) { return !newest(one.first); });
+    // The override is for the start. Another proxy of the fleet may have used its own.
+    if (std::exchange(is_overridden_, false)) is_overridden_ = !why_stopped().empty() && !is_running(identity()->id);
     if (auto why = why_stopped(); is_started_ && !why.empty()) stop_routing(std::move(why));
     close_tables();
     if (is_started_ && closed_ != published_) {
@@ -355,7 +361,9 @@ void RecordWatch::close_tables() {
     if (!own || !schema_ || INJECT("control.trust_empty_state")) return;
     // With that setting, the operator has stated where the rows are.
     const bool names_target = routing::primary_of(options_.default_phase) == Side::target;
-    const bool knows_target = target_.view.reads > 0 || target_.view.is_missing || !target_.view.read_problem.empty();
+    const bool knows_target =
+        target_.view.reads > 0 || target_.view.is_missing ||
+        (!target_.view.read_problem.empty() && !target_.failing_since && !target_.table.cluster().is_down());
     for (const auto& [state, claim] : claims_) {
         // Only the target's record shows a failover to it.
         const bool may_shadow = is_running(state) || !knows_target;
@@ -402,6 +410,19 @@ std::set<std::string> RecordWatch::owners_of(const routing::Scope& scope) {
     return states;
 }
 
+std::map<std::string, bool> RecordWatch::shadowers_of(const routing::Scope& scope) {
+    closed_tables();
+    std::map<std::string, bool> states;
+    for (const auto& state : served_) {
+        const auto& claimed = claims_.at(state).tables;
+        const auto is_shared = [&](const cql::Table* table) {
+            return claimed.shadowed.contains(to_string(table->id)) && scope.moves(*table, options_.columns);
+        };
+        if (std::ranges::any_of(schema_->tables(), is_shared)) states[state] = !claimed.moved.empty();
+    }
+    return states;
+}
+
 std::string RecordWatch::problem(Side side) const {
     const auto& site = at(side);
     const auto& why = site.view.read_problem.empty() ? site.view.write_problem : site.view.read_problem;
@@ -415,10 +436,8 @@ std::vector<std::string> RecordWatch::problems() {
         return {fmt::format(
             "this proxy has STOPPED, because {}. Point the applications at the proxies that have the newest state. The "
             "writes that this site has accepted alone stay on its cluster and in its journal: stop this proxy, save "
-            "them "
-            "with `penumbra journal dump`, and send those that you want through the other proxies. If no newer state "
-            "is "
-            "left, restart `penumbra serve` with --force --reason TEXT",
+            "them with `penumbra journal dump`, and send those that you want through the other proxies. If no newer "
+            "state is left, restart `penumbra serve` with --force --reason TEXT",
             stopped_)};
     }
     std::vector<std::string> found, names, places;
@@ -442,8 +461,7 @@ std::vector<std::string> RecordWatch::problems() {
         !places.empty() ? fmt::format("It runs at {}. Point the applications there, or join the proxies into one fleet",
                                       first_names(places, 3))
                         : "It is not running. Start it, or restore its backup here. Without one, create its migrations "
-                          "again and name "
-                          "their phases with `penumbra switch NAME --to PHASE --force --reason TEXT`";
+                          "again and name their phases with `penumbra switch NAME --to PHASE --force --reason TEXT`";
     found.push_back(
         fmt::format("another state routes {}, which this proxy does not serve. {}", first_names(names, 5), remedy));
     return found;

@@ -63,6 +63,9 @@ class RecordWatch {
     /// The states whose moved tables are closed here, and belong to the scope.
     std::set<std::string> owners_of(const routing::Scope& scope);
 
+    /// The stopped states that shadow an open table of the scope, and whether each has moved rows of other tables.
+    std::map<std::string, bool> shadowers_of(const routing::Scope& scope);
+
     /// Not empty: this process sends nothing to the clusters any more.
     const std::string& stopped() const { return stopped_; }
     void stop_routing(std::string why);

@@ -280,6 +280,7 @@ Result<RoutingState> restore_state(const StatePlace& place, const std::filesyste
     auto& identity = state.service.identity;
     if (is_compared) identity = witness->service.identity;
     identity.stopped.clear();
+    if (witness == &copy) identity.serials.clear();  // as in a rebuild
     identity.is_restored = !identity.id.empty() && (!is_compared || options.allow_rollback);
     identity.is_imposed = identity.is_restored && options.allow_rollback;
     keep_counters(state, rows_of(copy));

@@ -529,6 +529,10 @@ Task<void> change_schema(ShardServices* shard, ClientPtr client, std::int16_t st
         client->reply_error(stream, cql::ErrorCode::unauthorized, why);
         co_return;
     }
+    if (const auto why = foreign_change_refusal(*work.statement, work.keyspace, *shard->router()); !why.empty()) {
+        client->reply_error(stream, cql::ErrorCode::overloaded, why);
+        co_return;
+    }
     work.choose_primary();
     if (auto beyond = co_await Work::refusal_without_login(&work, work.primary)) {
         reply_outcome(*client, stream, std::move(*beyond), std::nullopt);

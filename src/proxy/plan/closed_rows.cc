@@ -55,4 +55,18 @@ std::string_view record_refusal(const cql::Statement& statement, std::string_vie
     return "this would change the record that Penumbra keeps in each cluster; run it on a cluster directly";
 }
 
+std::string_view foreign_change_refusal(const cql::Statement& statement, std::string_view keyspace,
+                                        const routing::Router& router) {
+    const auto* change = statement.schema.get();
+    if (change == nullptr ||
+        (change->object == cql::SchemaStatement::Object::table && change->verb != cql::SchemaStatement::Verb::alter))
+        return {};
+    const auto subject = schema::subject_of(statement, keyspace, router.schema().get());
+    for (const auto& closed : router.closures().tables) {
+        if (closed.is_from_record && closed.keyspace == subject.keyspace && closed.table == subject.name)
+            return closed.why;
+    }
+    return {};
+}
+
 }  // namespace penumbra::proxy

@@ -21,4 +21,8 @@ std::string_view closure_of(const Plan& plan, const cql::ValuesView& values);
 std::string_view record_refusal(const cql::Statement& statement, std::string_view keyspace,
                                 std::string_view record_keyspace);
 
+/// Why a table that another state routes cannot take this schema change. A client may still drop it. Empty otherwise.
+std::string_view foreign_change_refusal(const cql::Statement& statement, std::string_view keyspace,
+                                        const routing::Router& router);
+
 }  // namespace penumbra::proxy

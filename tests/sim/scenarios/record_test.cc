@@ -195,6 +195,7 @@ TEST(Record, ANewTableOrAForcedStartIsServed) {
         create_seats(world);
         EXPECT_EQ(reply_of(proxy, kAcmeSeats), "(1)");
         EXPECT_THAT(reply_of(proxy, kOrders), HasSubstr("another state"));
+        EXPECT_THAT(reply_of(proxy, "ALTER TABLE shop.orders ADD remark text"), HasSubstr("another state"));
         for (const auto& flags : {Words{"--force", "--reason", "we start over"}, Words{}}) {
             ASSERT_TRUE(world.deployment.stop(proxy));
             world.deployment.launch(proxy, flags);
@@ -237,6 +238,11 @@ TEST(Record, ABackupBesideItsRunningStateTakesNothingOver) {
         EXPECT_THAT(reply_of(world.deployment.second(), booking(2)), HasSubstr("error"));
         EXPECT_EQ(reply_of(world.deployment.proxies().front(), booking(2)), "");
         EXPECT_EQ(scenario.migration("acme").sync, "in_step");
+
+        ASSERT_TRUE(world.deployment.stop(world.deployment.proxies().front()));
+        std::this_thread::sleep_for(Seconds(15));
+        world.deployment.start_all();
+        EXPECT_EQ(reply_of(world.deployment.proxies().front(), booking(3)), "");
     });
 }
 
@@ -278,6 +284,44 @@ TEST(Record, ASiteThatReturnsStopsAndKeepsItsWrites) {
             EXPECT_EQ(reply_of(successor, kAcmeSeats), "(1) (3)");
         });
     }
+}
+
+TEST(Record, ANewMoveReplacesAStateThatOnlyShadowed) {
+    Scenario::play({}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        auto& second = world.deployment.second();
+        create_seats(world);
+        scenario.begin("acme", Phase::shadow_sync);
+        ASSERT_TRUE(world.deployment.stop(world.deployment.proxies().front()));
+        world.deployment.start(second);
+        for (const auto& words : {Words{"migration", "create", "acme", "--tenant", "acme"},
+                                  Words{"switch", "acme", "--to", "shadow_async"}})
+            ASSERT_TRUE(world.command(words, Seconds(40), &second).succeeded());
+        world.disturbances.mark_for_good();
+        world.deployment.start_all();
+        std::this_thread::sleep_for(Seconds(3));
+        EXPECT_TRUE(scenario.get("/v1/status").at("record").at("stopped").as_bool());
+        EXPECT_EQ(reply_of(second, kAcmeSeats), "(1)");
+    });
+}
+
+TEST(Record, AnEmptyStateOnTheSurvivorReplacesTheLostSite) {
+    Scenario::play({}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        auto& successor = world.deployment.second();
+        create_seats(world);
+        scenario.begin("acme", Phase::shadow_sync);
+        world.disturbances.mark_for_good();
+        scenario.set_links(Side::target, network::cut);
+        link_to(world, successor, Side::source, network::cut);
+        world.deployment.launch(successor, {"--phase", "target_only"});
+        std::this_thread::sleep_for(Seconds(15));
+        ASSERT_EQ(reply_of(world.deployment.proxies().front(), booking(2)), "");
+        scenario.set_links(Side::target, network::open);
+        std::this_thread::sleep_for(Seconds(10));
+        EXPECT_TRUE(scenario.get("/v1/status").at("record").at("stopped").as_bool());
+        EXPECT_EQ(reply_of(successor, kAcmeSeats), "(1)");
+    });
 }
 
 TEST(Record, AnOldCopyOfTheDirectoryStopsUntilItIsForced) {
