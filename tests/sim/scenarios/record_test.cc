@@ -253,7 +253,7 @@ TEST(Record, ASiteThatReturnsStopsAndKeepsItsWrites) {
             auto& successor = world.deployment.second();
             create_seats(world);
             scenario.begin("acme", Phase::shadow_sync);
-            auto& old_proxy = scenario.leader();
+            auto& old_proxy = world.deployment.is_fleet() ? scenario.leader() : world.deployment.proxies().front();
             back_up_deployment(world);
             world.disturbances.mark_for_good();
             scenario.set_links(Side::target, network::cut);
