@@ -202,6 +202,10 @@ std::size_t Cluster::logins() const {
     return state_->logins;
 }
 
+void Cluster::spare_record() {
+    state_->spares_record = true;
+}
+
 void Cluster::refuse_writes(Nanos duration) {
     for (std::size_t node = 0; node < size(); ++node)
         faults_of(*state_, node).refuses_writes = state_->now() + duration;

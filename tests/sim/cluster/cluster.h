@@ -110,6 +110,8 @@ class Cluster {
     void overload(std::size_t node, Nanos duration);
     /// Every node answers Invalid to writes, as the guardrail for disk usage does.
     void refuse_writes(Nanos duration);
+    /// From now on refuse_writes() spares kRecordKeyspace, as if its replicas had room.
+    void spare_record();
     /// Every node acknowledges a statement that contains `words`, and does not apply it. heal() does not end this.
     void ignore_writes_with(std::string words);
     /// A SELECT that contains `words` runs at once and is answered after `delay`. Other requests do not wait for it.

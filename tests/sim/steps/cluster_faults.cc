@@ -214,6 +214,8 @@ void fail_writes(World& world, Dice& dice, Side side) {
 }
 
 void fill_disks(World& world, Dice& dice, Side side) {
+    // The guardrail looks at a write's replicas, and those of the record may have room. No move begins otherwise.
+    if (!world.features.has(Feature::record_refused)) world.site(side).cluster().spare_record();
     world.site(side).cluster().refuse_writes(std::chrono::hours(1));
     // The guardrail also refuses the deletion that ends a copied lock.
     begin_trouble(world, dice, side, "a guardrail refuses all writes", [&world, side, since = elapsed()] {

@@ -70,6 +70,7 @@ constexpr auto kOdds = std::to_array<FeatureOdds>({
     {Feature::bypassing_writer, "bypassing_writer", kOnlyByName},    // steps/bypass_steps.cc; see draw()
     {Feature::returning_site, "returning_site", kOnlyByName},        // steps/second_state_steps.cc; see draw()
     {Feature::default_watches, "default_watches", kOnlyByName},      // see has_default_watches() and draw()
+    {Feature::record_refused, "record_refused", kOnlyByName},        // full disks refuse the record too; see draw()
 });
 
 /// A feature gives another one a further chance. The rules apply in this order.
@@ -111,6 +112,7 @@ Features Features::draw(std::uint64_t seed) {
     bit(Feature::second_state) = Dice(seed ^ 0x2D57).percent(8);
     bit(Feature::bypassing_writer) = Dice(seed ^ 0xB1FA).percent(features.has(Feature::standby) ? 30 : 8);
     bit(Feature::returning_site) = Dice(seed ^ 0x517E).percent(12);
+    bit(Feature::record_refused) = Dice(seed ^ 0xF011).percent(50);
     // The continuous verify reads the cold table, which would hide a needless scan.
     bit(Feature::default_watches) = Dice(seed ^ 0xDEFA).percent(70) && !features.has(Feature::cold_table);
     // The server dates a conditional write, so even one cluster loses writes that a skewed client mixes with it.

@@ -66,6 +66,7 @@ enum class Feature : std::uint8_t {
     bypassing_writer,
     returning_site,
     default_watches,
+    record_refused,
 };
 
 /// Each seed turns on a random subset, so that rare combinations are frequent in some rounds.

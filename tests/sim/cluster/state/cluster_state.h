@@ -92,6 +92,7 @@ struct ClusterState {
     Replication replication{*this};
     WriteTimeouts write_timeouts;
     std::string ignored_words;  ///< see Cluster::ignore_writes_with()
+    bool spares_record = false;
     WordFaults<Nanos> slow_reads;
     WordFaults<Nanos> slow_writes;
     WordFaults<WriteTimeouts> timed_out_writes;

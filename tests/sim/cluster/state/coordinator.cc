@@ -131,7 +131,10 @@ Reply with_quorum(ClusterState& cluster, Request& request, const WriteRequest* w
     if (uses_replicas && cluster.now() < cluster.nodes[request.node].faults.overloaded)
         return {
             refuse(ErrorCode::overloaded, "Server is in overloaded state. Cannot accept more requests at this point")};
-    if (writes != nullptr && cluster.now() < cluster.nodes[request.node].faults.refuses_writes)
+    const bool is_record =
+        writes != nullptr && !writes->writes.empty() && writes->writes.front().plan->table->keyspace == kRecordKeyspace;
+    const bool is_spared = is_record && cluster.spares_record;
+    if (writes != nullptr && !is_spared && cluster.now() < cluster.nodes[request.node].faults.refuses_writes)
         return {invalid("Write request failed because disk usage exceeds failure threshold")};
     const bool is_conditional = writes != nullptr && writes->is_conditional();
     if (writes != nullptr && cql::is_serial(request.consistency))
@@ -140,8 +143,6 @@ Reply with_quorum(ClusterState& cluster, Request& request, const WriteRequest* w
         return {invalid("Invalid consistency for conditional update. Must be one of SERIAL or LOCAL_SERIAL")};
 
     request.options.now = cluster.next_timestamp();
-    const bool is_record =
-        writes != nullptr && !writes->writes.empty() && writes->writes.front().plan->table->keyspace == kRecordKeyspace;
     std::optional<Origin> origin;
     if (uses_replicas && !is_record && cluster.replication.observes(request.client))
         origin = {request.client, std::string(text), request.user};
