@@ -102,9 +102,8 @@ def test_filters_and_clients_cause_no_difference_in_a_view(penumbra, connect, bo
         for turn in itertools.takewhile(lambda _: not verifies.done(), itertools.count()):
             session.execute(update, (turn % 5, turn % 23))
         verifies.result()
-    advance(process, "acme", "target_primary")
     read = f"SELECT * FROM {keyspace}.ids WHERE tenant = 'acme'"
-    assert rows(both[1], read) == rows(both[0], read)
+    eventually(lambda: rows(both[1], read) == rows(both[0], read), "the views are equal")
 
 
 @pytest.mark.cassandra_only("it edits a system table of the node")

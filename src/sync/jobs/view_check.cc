@@ -235,7 +235,7 @@ struct ViewPlan {
 
 /// Nothing if the view is not wanted, or if the primary lacks it. A verify reports tables whose schemas differ.
 std::optional<ViewPlan> plan_view(const Pair& pair, const cql::Schema& from, const cql::Schema& to,
-                                  const cql::Table& view, const WantedViews& wanted) {
+                                  const cql::Table& view, const WantedViews& wanted, bool heals_replicas) {
     const auto* table = from.table(view.keyspace, view.base);
     const auto* own_table = to.table(view.keyspace, view.base);
     const auto* twin = from.table(view.keyspace, view.name);
@@ -254,16 +254,19 @@ std::optional<ViewPlan> plan_view(const Pair& pair, const cql::Schema& from, con
                       (has_same_tokens || lost_in_table.empty() ? lost_in_table : ring);
     const auto& tokens = wanted.are_all && !is_index ? ring : lost;
     if (tokens.empty()) return std::nullopt;
+    const bool is_itself_in_doubt =
+        wanted.lost.tables().contains({view.keyspace, view.name}) || (heals_replicas && !lost.empty());
     if (!is_index) {
-        // Without the tenant in its partition key, a scan of the view reads the rows of all tenants. Only a loss is
-        // worth that.
+        // Without the tenant in its partition key, each migration's scan of the view reads the rows of all tenants.
         const auto shape = TableShape::make(*twin, view, pair.scope, pair.tenant_column, table);
-        if (shape && (pair.scope.all_tenants() || shape.value()->selects_partitions() || !lost.empty()))
+        if (shape && (pair.scope.all_tenants() || shape.value()->selects_partitions() || is_itself_in_doubt))
             return ViewPlan{shape.value(), tokens, false};
     }
     const auto shape = TableShape::make(*table, *own_table, pair.scope, pair.tenant_column);
     if (!shape) return std::nullopt;
-    return ViewPlan{shape.value(), has_same_tokens ? tokens : ring, is_index};
+    if (has_same_tokens) return ViewPlan{shape.value(), tokens, is_index};
+    return ViewPlan{shape.value(), is_itself_in_doubt || (wanted.are_all && !is_index) ? ring : lost_in_table,
+                    is_index};
 }
 
 std::string lack_of_view(const Pair& pair, const cql::Table& view) {
@@ -329,7 +332,7 @@ Task<Status> check_shadow_views(Pair pair, WorkOptions options, ScanOptions scan
         leave(*view, std::move(why));
     }
     for (const auto* view : views_in_scope(*to, pair.scope, pair.tenant_column)) {
-        auto plan = plan_view(pair, *from, *to, *view, wanted);
+        auto plan = plan_view(pair, *from, *to, *view, wanted, options.needs_shadow_replicas);
         if (!plan) continue;
         WaitNote::Wait wait(options.note);
         wait.say("for the comparison of the view " + view->cql_name());
