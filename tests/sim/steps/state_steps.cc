@@ -130,7 +130,7 @@ void confirm_phases(World& world, View before) {
         if (!lacks_copy || migration.phase != routing::Phase::target_primary || !world.refresh()) continue;
         for (const auto* partition : world.partitions_of(migration.name)) world.copied_without_record.insert(partition);
     }
-    // The target may have rows of a cancelled migration, so Penumbra cannot tell by itself that no others have moved.
+    // The rows outside migrations stay closed if the record is incomplete, or names a move with another scope.
     std::this_thread::sleep_for(Seconds(4));
     if (world.command({"check"}).output.find("--rest") == std::string::npos) return;
     // A rollout may have taken the name `others`.
@@ -170,13 +170,6 @@ void lose_all_and_restore(World& world, Dice& dice) {
     auto& deployment = world.deployment;
     if (!world.refresh()) return;
     const auto before = world.view;
-    // No read tells a tenant that never moved from one that has deleted its last row on the target.
-    for (const auto& migration : before.migrations) {
-        const auto own = world.partitions_of(migration.name);
-        const auto is_gone = [&](const Partition* one) { return world.rows_on(routing::Side::target, *one).empty(); };
-        if (migration.primary() != routing::Side::target || !std::ranges::all_of(own, is_gone)) continue;
-        for (auto* partition : own) world.excuse(*partition, "restore_without_evidence");
-    }
     world.history.note(deployment.is_in_etcd() ? "Penumbra's hosts and etcd are lost" : "Penumbra's host is lost");
     lose_hosts(world);
     world.command(state_command(world, "restore", {"--from", backup_file()}));
@@ -184,15 +177,6 @@ void lose_all_and_restore(World& world, Dice& dice) {
     if (deployment.is_fleet())
         deployment.launch(deployment.proxies().front(), {"--force", "--reason", "all hosts are lost"});
     start_again(world, dice, before);
-    // A clean verify confirms a shadowed phase, also if the clusters differ in the TTL of a key-only row.
-    for (const auto& migration : before.migrations) {
-        const auto* const now = world.view.find(migration.name);
-        if (migration.is_shadowed() || !now || !now->is_shadowed() || now->is_unconfirmed()) continue;
-        for (auto* partition : world.partitions_of(migration.name)) {
-            if (partition->table().columns == Columns::none && world.features.has(Feature::ttl_locks))
-                world.excuse(*partition, "restore_without_evidence");
-        }
-    }
 }
 
 /// A partition with plain cells for each complete migration and each of its keyspaces. Empty if one has none.
@@ -214,7 +198,7 @@ std::vector<Partition*> witnesses_of_moves(World& world) {
     return witnesses;
 }
 
-/// The evidence of a move is a later write time, and the operator names only the phases of migrations at rest.
+/// Only a write after the move shows a stale read. The operator names only the phases of migrations at rest.
 bool can_lose_state(World& world) {
     const auto is_at_an_end = [](const MigrationView& one) { return !one.is_shadowed(); };
     const auto has = [&world](Feature feature) { return world.features.has(feature); };
