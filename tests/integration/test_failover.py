@@ -2,7 +2,11 @@
 
 from __future__ import annotations
 
+import os
+import pty
+import subprocess
 import time
+from collections.abc import Callable
 
 import pytest
 from ledger import OUTAGE_ERRORS, SCRIPTS, writing
@@ -14,7 +18,7 @@ from outage import (
     tables_fixture,  # noqa: F401
     wait_for_writes,
 )
-from support import eventually
+from support import binary, eventually
 from tenants import failure, rows
 
 
@@ -146,6 +150,33 @@ def test_writes_at_risk_are_counted_before_and_listed_after(start_site, link) ->
     session = site.connect()
     assert rows(session, f"SELECT v FROM {table} WHERE {key}") == [(11,)]
     assert not ledger.losses(session)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("lost", ["source"])
+def test_a_yes_on_a_terminal_holds_only_for_the_phase_that_was_shown(start_site, lost) -> None:
+    site = start_site()
+    site.tenant(site.connect())
+    site.connect(site.survivor).execute(f"TRUNCATE {site.keyspace}.items")
+
+    def fail_over(before_the_answer: Callable[[], object]) -> subprocess.Popen[str]:
+        keyboard, terminal = pty.openpty()
+        command = [binary(), "failover", "acme", "--to", site.survivor, "--admin", site.process.admin]
+        with subprocess.Popen(command, stdin=terminal, stderr=subprocess.PIPE, text=True) as process:
+            os.close(terminal)
+            try:
+                assert any("may lose acknowledged writes" in line for line in process.stderr)
+                before_the_answer()
+                os.write(keyboard, b"yes\n")
+                process.wait(30)
+            finally:
+                os.close(keyboard)
+        return process
+
+    assert fail_over(lambda: site.cli("switch", "acme", "--to", "shadow_async")).returncode == 1
+    assert site.migration()["phase"] == "shadow_async"
+    assert fail_over(lambda: None).returncode == 0
+    assert "may have lost writes" in site.process.cli("status")
 
 
 @pytest.mark.slow
