@@ -183,7 +183,8 @@ cluster::ClusterOptions Server::cluster_options(routing::Side side, const std::v
     const bool is_source = side == routing::Side::source;
     cluster::ClusterOptions options;
     options.pool.cluster = to_string(side);
-    options.pool.mark = connection_mark();
+    // In a chain of two fleets with one name, a cluster is the target of one and the source of the other.
+    options.pool.mark = fmt::format("{}:{}", connection_mark(), to_string(side));
     const auto& user = is_source ? settings_.source_user() : settings_.target_user();
     options.pool.credentials = {user, is_source ? settings_.source_password() : settings_.target_password()};
     options.pool.tls = is_source ? tls_.source : tls_.target;

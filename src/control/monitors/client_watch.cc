@@ -9,7 +9,7 @@ namespace penumbra::control {
 
 namespace {
 
-/// Nodes may be silent for this long before the answers of the others count as the whole list.
+/// A gap in a list may last this long. Single nodes are then left out, and more count as hidden clients.
 constexpr Nanos kSilencePatience = Seconds(30);
 
 }  // namespace
@@ -27,9 +27,9 @@ Task<void> ClientWatch::run(StopSignal* stop) {
         const auto version = setting_changed_.version();
         if (std::exchange(applied, version) != version) co_await forget_expected();
         if (std::ranges::any_of(book_.all(), is_shadowed)) {
-            std::ignore = co_await check(kListInterval);  // note() deals with a data centre that stays silent.
+            std::ignore = co_await check(kListInterval);  // note() deals with a gap that lasts.
         } else {
-            for (auto& watched : sides_) watched.incomplete_since.reset();
+            for (auto& watched : sides_) watched.forget_gaps();
         }
         const auto connections = static_cast<std::int64_t>(sides_[0].listed + sides_[1].listed);
         const auto next =
@@ -54,11 +54,11 @@ Task<ClientsOfClusters> ClientWatch::read(Nanos max_age, Nanos timeout) {
 
 Task<Status> ClientWatch::check_side(routing::Side side, Nanos timeout) {
     if (!of(side).cluster->is_up()) {
-        of(side).incomplete_since.reset();
+        of(side).forget_gaps();
         co_return ok();
     }
     const auto answer = co_await read_side(side, Nanos(0), timeout);
-    if (answer.gap != cluster::OtherClients::Gap::datacenter || is_expected(hidden_clients_of(side), expected_))
+    if (answer.gap < cluster::OtherClients::Gap::datacenter || is_expected(hidden_clients_of(side), expected_))
         co_return ok();
     co_return fail(Errc::unavailable,
                    fmt::format("the clients of the {} are unknown: {}", routing::to_string(side), answer.problem));
@@ -78,24 +78,29 @@ void ClientWatch::note(routing::Side side, const cluster::OtherClients& answer) 
     auto& watched = of(side);
     const auto now = Shard::here().now();
     watched.listed = answer.listed;
+    watched.has_listed |= answer.gap < Gap::datacenter;
     // The loss of a cluster changes nothing: its last list stays.
-    if (answer.gap == Gap::none || !watched.cluster->is_up()) {
-        watched.incomplete_since.reset();
-    } else if (!watched.incomplete_since) {
-        watched.incomplete_since = now;
-    }
-    const bool has_lasted = watched.incomplete_since && now >= *watched.incomplete_since + kSilencePatience;
+    const auto has_lasted = [&](std::optional<SteadyTime>& since, Gap least) {
+        since = answer.gap >= least && watched.cluster->is_up() ? std::optional(since.value_or(now)) : std::nullopt;
+        return since && now >= *since + kSilencePatience;
+    };
+    const bool stays_incomplete = has_lasted(watched.incomplete_since, Gap::nodes);
+    // A node also refuses the read while it cannot load the permissions.
+    const bool is_hidden =
+        has_lasted(watched.blind_since, Gap::datacenter) || (answer.gap == Gap::refused && !watched.has_listed);
 
     ClientNames unexpected;
     for (const auto& [client, count] : answer.connections) unexpected.insert(client);
-    if (answer.gap == Gap::refused || (answer.gap == Gap::datacenter && has_lasted))
-        unexpected.insert(hidden_clients_of(side));
+    if (is_hidden) unexpected.insert(hidden_clients_of(side));
     std::erase_if(unexpected, [this](const auto& client) { return is_expected(client, expected_); });
     // The client may be on a node that has not answered.
-    if (unexpected.empty() && answer.gap != Gap::none && answer.gap != Gap::refused && !has_lasted) return;
+    const bool is_final = answer.gap == Gap::none || is_hidden || (answer.gap == Gap::nodes && stays_incomplete);
+    if (unexpected.empty() && !is_final) return;
 
     event::ClientsSeen seen{side};
     add_clients(seen.connected, unexpected);
+    const bool has_changed = std::exchange(watched.noted, seen.connected) != seen.connected;
+    if (!has_changed && watched.noted_at == book_.changed().version()) return;
     bool is_news = false;
     for (const auto& [id, migration] : book_.all()) {
         if (!routing::is_shadowed(migration.phase)) continue;
@@ -106,7 +111,8 @@ void ClientWatch::note(routing::Side side, const cluster::OtherClients& answer) 
         book_.note(id, seen);
         is_news = true;
     }
-    if (!is_news || std::exchange(watched.logged, seen.connected) == seen.connected) return;
+    watched.noted_at = book_.changed().version();
+    if (!is_news || !has_changed) return;
     if (seen.connected.empty())
         return log_.info("the clients that bypassed Penumbra have left; it verifies the shadows",
                          {kv("cluster", side)});

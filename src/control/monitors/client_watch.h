@@ -32,15 +32,20 @@ class ClientWatch {
     /// The lists as of `max_age` ago or later. The Book has their clients when it returns.
     Task<ClientsOfClusters> read(Nanos max_age, Nanos timeout);
     /// Asks the clusters that are up, unless every client is expected. Call it before a decision that relies on the
-    /// proof. An error means that a data centre has not answered.
+    /// proof. An error means that a list lacks more than single nodes.
     Task<Status> check(Nanos timeout);
 
   private:
     struct Watched {
         ClusterView* cluster;
-        std::optional<SteadyTime> incomplete_since = std::nullopt;
-        std::size_t listed = 0;   ///< connections in the last list, with Penumbra's own
-        ClientNames logged = {};  ///< the clients that the log has named last
+        std::optional<SteadyTime> incomplete_since = std::nullopt;  ///< the lists have had any gap
+        std::optional<SteadyTime> blind_since = std::nullopt;       ///< they have lacked more than single nodes
+        bool has_listed = false;                                    ///< every data centre once, to this process
+        std::size_t listed = 0;                                ///< connections in the last list, with Penumbra's own
+        ClientNames noted = {};                                ///< the connected clients that the Book was last told of
+        std::optional<std::uint64_t> noted_at = std::nullopt;  ///< the version of Book::changed() after that
+
+        void forget_gaps() { incomplete_since = blind_since = std::nullopt; }
     };
 
     Watched& of(routing::Side side) { return sides_[static_cast<std::size_t>(side)]; }

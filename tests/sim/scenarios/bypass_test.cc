@@ -194,6 +194,18 @@ TEST(Bypass, AFleetKnowsItsOwnConnectionsAndANewLeaderKnowsTheClient) {
     });
 }
 
+TEST(Bypass, AFailoverSeesAClientThatHasJustConnected) {
+    Scenario::play({"live_config"}, [](Scenario& scenario) {
+        Accounts accounts(scenario);
+        accounts.prove();
+        Client client(scenario.world().site(Side::source).responsive_nodes());
+        ASSERT_TRUE(client.execute({kBlockAccount}));
+        const auto result = scenario.world().command({"failover", "acme", "--to", "target"});
+        EXPECT_FALSE(result.succeeded());
+        EXPECT_THAT(result.output, HasSubstr("other_clients"));
+    });
+}
+
 TEST(Bypass, ALostNodeOrPrimaryIsNoBypass) {
     Scenario::play({"live_config", "replicas"}, [](Scenario& scenario) {
         Accounts accounts(scenario);
@@ -201,6 +213,9 @@ TEST(Bypass, ALostNodeOrPrimaryIsNoBypass) {
         scenario.world().site(Side::target).freeze(2);
         std::this_thread::sleep_for(Seconds(45));
         EXPECT_THAT(accounts.verdict(), StartsWith("safe"));
+        scenario.world().site(Side::target).start();
+        scenario.world().site(Side::source).freeze(2);
+        std::this_thread::sleep_for(Seconds(45));
         scenario.set_links(Side::source, network::cut);
         std::this_thread::sleep_for(Seconds(90));
         EXPECT_THAT(accounts.verdict(), StartsWith("safe"));
@@ -229,6 +244,8 @@ TEST(Bypass, AClusterThatHidesItsClientsRequiresTheOperatorsWord) {
         }
         source.execute("ALTER ROLE penumbra WITH SUPERUSER = false");
         std::this_thread::sleep_for(Seconds(5));
+        EXPECT_THAT(accounts.verdict(), ::testing::Not(HasSubstr("other_clients"))) << "a short refusal is no client";
+        std::this_thread::sleep_for(Seconds(30));
         EXPECT_THAT(accounts.verdict(), AllOf(StartsWith("unknown"), HasSubstr("unknown@source")));
         Accounts::expect_clients("unknown@target");
         EXPECT_THAT(accounts.verdict(), HasSubstr("unknown@source"));
