@@ -10,7 +10,7 @@ from cassandra.concurrent import execute_concurrent
 from cassandra.protocol import _ProtocolHandler
 from cassandra.query import BatchStatement, BatchType
 from support import eventually
-from tenants import FLAGS, behind_relay, closed_gates, create, create_tables, move, restart_with, rows
+from tenants import FLAGS, behind_relay, closed_gates, create, create_tables, failure, move, restart_with, rows
 
 SESSIONS = "CREATE TABLE sessions (tenant text PRIMARY KEY, v int, s set<int>, m map<int, int>, l list<int>)"
 pytestmark = pytest.mark.cassandra_only("it reads the TTL of elements, which only Cassandra 5 shows")
@@ -54,7 +54,7 @@ def test_undo_restores_no_element_that_has_expired(penumbra, connect, both, keys
 
     process.cli("verify", "acme", "--repair")
     assert "s + {1}" in process.cli("undo", "export", "acme")
-    process.cli("undo", "restore", "acme", "--all")
+    assert failure(process, "undo", "restore", "acme", "--all") == {"done": 0, "kept": 3}
     process.settled()
     assert rows(connect(process), select) == rows(both[1], select) == expired
 
