@@ -90,7 +90,7 @@ void expect_no_undo_into_a_new_table(void (*send_ddl)(World&, const std::string&
         ASSERT_TRUE(world.deployment.stop(world.deployment.proxies().front()));
         world.deployment.start_all();
         world.disturbances.mark();
-        succeed(world, {"undo", "restore", "acme", "--all"});
+        EXPECT_THAT(world.command({"undo", "restore", "acme", "--all"}).output, HasSubstr("0 values restored"));
         EXPECT_TRUE(world.rows_on(Side::source, scenario.partition("acme")).empty());
     });
 }
