@@ -141,7 +141,8 @@ control::ClusterStatus LiveClusterView::status() const {
         if (topology->is_scylla && status.scylla_version.empty()) status.scylla_version = scylla_version_;
         for (const auto& one : cluster_.pool().nodes_down()) status.down.push_back({to_string(one.node), one.why});
         // Open connections outlive a password, so the nodes alone would not show a refused login.
-        if (status.down.empty() && !cluster_.is_connected() && !cluster_.why_not_connected().empty())
+        if (status.down.empty() && !cluster_.is_connected() && !cluster_.awaits_record() &&
+            !cluster_.why_not_connected().empty())
             status.down.push_back({"control connection", cluster_.why_not_connected(), true});
     } else {
         for (const auto& contact : cluster_.options().contact_points)

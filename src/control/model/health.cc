@@ -148,6 +148,8 @@ void Assessment::assess_shadow() {
         health_.unknown_reason = "this proxy may no longer lead the fleet";
     } else if (facts_.awaits_journal) {
         health_.unknown_reason = "the journal of a former leader is missing";
+    } else if (!facts_.closed_by_record.empty()) {
+        health_.unknown_reason = facts_.closed_by_record;
     } else if (!facts_.dispute.empty()) {
         health_.unknown_reason = facts_.dispute;
     } else if (!sync_.doubts.leave_shadow_whole()) {

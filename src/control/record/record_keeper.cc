@@ -381,10 +381,11 @@ Task<Result<RecordKeeper::Change>> RecordKeeper::announce(std::vector<routing::S
     if (with_.book.service.was_restored && urgency == Urgency::failover) AWAIT_OK(replace_only_state());
     std::vector<Migration> changed;
     std::set<std::string> owners, shadowers;
-    bool begins_shadowing = false;
+    bool begins_shadowing = false, advances = false;
     for (const auto id : ids) {
         const auto* migration = with_.book.find(id);
         if (migration == nullptr) continue;
+        advances |= to > migration->phase;
         begins_shadowing |= Move{migration->phase, to}.begins_shadowing();
         if (migration->sync.is_unconfirmed || to > migration->phase) owners.merge(watch.owners_of(migration->scope));
         if (migration->sync.is_unconfirmed || Move{migration->phase, to}.begins_shadowing()) {
@@ -431,8 +432,11 @@ Task<Result<RecordKeeper::Change>> RecordKeeper::announce(std::vector<routing::S
         if (results[at]) continue;
         auto error =
             results[at].error().in(fmt::format("the {} has not recorded the change", routing::to_string(sides[at])));
-        if (urgency == Urgency::planned && (sides[at] == primary || begins_shadowing))
-            co_return fail(std::move(error).in("nothing changed"));
+        // A way back claims no table, and a restored state reads both clusters, so either one may record it.
+        const bool is_required = advances
+                                     ? sides[at] == primary || begins_shadowing
+                                     : std::ranges::none_of(results, [](const Status& one) { return one.has_value(); });
+        if (urgency == Urgency::planned && is_required) co_return fail(std::move(error).in("nothing changed"));
         log_.warn("a change goes on without the record, which follows later", {kv("error", error)});
     }
     // The other states close these tables before a copy can miss their writes. A replaced proxy stops.
