@@ -201,10 +201,12 @@ TEST(Coordinator, APausedJobStaysPausedOverARestart) {
         EXPECT_EQ(w.work.portions_done, 4u);
         auto late = co_await w.coordinator->change_pace(id, paused);
         EXPECT_EQ(late.error().code, Errc::conflict);
-        auto log = co_await w.coordinator->audit("acme", 2);
-        EXPECT_EQ(log.value()[0].command, "resume");
-        EXPECT_EQ(log.value()[1].command, "pace");
-        EXPECT_THAT(log.value()[1].reason, HasSubstr("paused, at most 500 rows per second"));
+        auto log = co_await w.coordinator->audit("acme", 4);
+        EXPECT_EQ(log.value()[0].command + " " + log.value()[0].outcome, "copy done");
+        EXPECT_EQ(log.value()[1].command, "resume");
+        EXPECT_EQ(log.value()[2].command, "pace");
+        EXPECT_THAT(log.value()[2].reason, HasSubstr("paused, at most 500 rows per second"));
+        EXPECT_EQ(log.value()[3].command + " " + log.value()[3].outcome, "copy interrupted");
     });
 }
 
