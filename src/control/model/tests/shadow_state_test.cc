@@ -136,6 +136,11 @@ std::vector<Letter> alphabet(WallMicros now) {
              state.since_verify = {};
          }},
         {"confirmed", event::PhaseConfirmed{}},
+        // This client writes nothing. Listing it must not end a doubt that has another cause.
+        {"reader_came", event::ClientsSeen{Side::source, {{"reader", "10.0.0.7", "cqlsh"}}}},
+        {"reader_left", event::ClientsSeen{Side::source}},
+        {"reader_listed", event::ClientsListed{{"*"}}},
+        {"verify_stopped", event::VerifyStopped{}},
         {"standby", event::PurposeChanged{Purpose::standby}},
     };
     add_job_letters(letters, now);
@@ -151,6 +156,8 @@ std::vector<Letter> alphabet(WallMicros now) {
         const auto name = to_string(side);
         letters.push_back({fmt::format("{}_restarted", name), event::ClusterRestarted{side}, lose(all)});
         letters.push_back({fmt::format("{}_lost_a", name), event::ClusterRestarted{side, table(0)}, lose(table(0))});
+        letters.push_back(
+            {fmt::format("{}_replicas_lost_b", name), event::ReplicasLost{side, "why", table(1)}, lose(table(1))});
         letters.push_back(
             {fmt::format("{}_rebuilt", name), event::ClusterRebuilt{side}, [lose, all, side](State& state) {
                  // What only that cluster had is gone.
