@@ -25,7 +25,7 @@ def test_status_lists_other_clients(penumbra) -> None:
 
 @pytest.mark.slow
 @pytest.mark.cassandra_only("the shim has no system.clients")
-def test_a_direct_client_stops_the_switch_until_its_write_is_on_the_target(penumbra, connect, source, both, keyspace) -> None:
+def test_a_direct_client_stops_the_switch_until_its_write_is_copied(penumbra, connect, source, both, keyspace) -> None:
     create_tables(both, "CREATE TABLE items (tenant text PRIMARY KEY, v text)")
     both[0].execute("INSERT INTO items (tenant, v) VALUES ('acme', 'first')")
     for session in both:

@@ -215,6 +215,6 @@ def test_a_backup_replaces_a_lost_directory(proxy: Single, keyspace, connect, tm
     session = connect(proxy.start())
     for phase, tenant in tenants.items():
         path = f"/v1/migrations/{phase}"
-        eventually(lambda path=path: proxy.http("GET", path)[1]["health"]["served"], "the record confirms the phase", 60)
+        eventually(lambda path=path: proxy.http("GET", path)[1]["health"]["served"], "the phase is confirmed", 60)
         assert phase_of(proxy, phase) == phase
         assert not load.wrong_on(session, tenant)

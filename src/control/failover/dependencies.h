@@ -60,7 +60,7 @@ struct Surroundings {
     std::shared_ptr<schema::SchemaTurns> schema_turns = std::make_shared<schema::SchemaTurns>();
 
     std::shared_ptr<const proxy::AnswerTimes> answer_times = std::make_shared<proxy::AnswerTimes>();
-    Sessions sessions = {};  ///< may be null
+    Sessions sessions = {};         ///< may be null
     RecordWatch* record = nullptr;  ///< may be null
 
     Schemas schemas() const { return {source.schema(), target.schema()}; }

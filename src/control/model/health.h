@@ -51,7 +51,7 @@ struct HealthFacts {
     /// What closed `schemas_agree` last, if this process has not loaded the primary's schema.
     std::string last_schema_difference = {};
     std::string closed_by_record = {};  ///< see RecordWatch::closure_of()
-    bool schema_refuses_copy = false;  ///< the copy has failed, and the schemas differ
+    bool schema_refuses_copy = false;   ///< the copy has failed, and the schemas differ
 };
 
 /// A job that a migration requires to be proven whole.

@@ -35,11 +35,11 @@ struct ShadowReadOptions {
 struct ProxyOptions {
     cluster::PoolOptions leader;  ///< connections to the proxy that leads the fleet
     Endpoint listen;
-    ProxyRingPtr ring;         ///< the proxies that clients are told of; null: only this one, at `listen`
-    std::string datacenter;    ///< of all proxies; empty: the primary's local one
-    std::string cluster_name;  ///< that drivers are told; empty: the primary's
-    std::string rack;          ///< of proxies that have none of their own; empty: the primary's
-    std::string record_keyspace;                       ///< clients cannot drop it
+    ProxyRingPtr ring;            ///< the proxies that clients are told of; null: only this one, at `listen`
+    std::string datacenter;       ///< of all proxies; empty: the primary's local one
+    std::string cluster_name;     ///< that drivers are told; empty: the primary's
+    std::string rack;             ///< of proxies that have none of their own; empty: the primary's
+    std::string record_keyspace;  ///< clients cannot drop it
     Nanos request_timeout = std::chrono::seconds(10);  ///< by then the client has an answer
     Nanos schema_timeout = std::chrono::seconds(60);   ///< of schema changes and TRUNCATE, on each cluster
     Nanos shadow_timeout = std::chrono::seconds(2);    ///< how long a write waits for the shadow before it is pending

@@ -74,7 +74,7 @@ class LossGuard {
         std::uint64_t begun = UINT64_MAX;
         std::map<std::string, TokenSet> unanswered = {};
     };
-    std::array<Check, 2> checks_{};  ///< by Side
+    std::array<Check, 2> checks_{};          ///< by Side
     std::array<cql::SchemaPtr, 2> schemas_;  ///< the same
     std::map<routing::ScopeId, Limits> limits_;
 };
