@@ -131,7 +131,8 @@ Task<Status> RecordKeeper::check_serials() {
     const auto latest = with_.watch->newest(own().id);
     if (!latest || !own().stopped.empty()) co_return ok();
     auto why = with_.fleet != nullptr ? why_superseded(own(), latest->head) : "";
-    if (why.empty() && own().serials.empty() && !own().is_restored && latest->head.serial > own().serial) {
+    if (why.empty() && own().serials.empty() && !own().is_restored &&
+        latest->head.version() > std::pair(own().generation, own().serial)) {
         AWAIT_VALUE(why, why_behind(*latest));
     }
     if (why.empty()) co_return ok();

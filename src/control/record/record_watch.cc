@@ -48,7 +48,7 @@ Task<void> RecordWatch::start() {
     co_await await_peers([&](const Heartbeat& peer) {
         if (peer.state == own.id) return own.is_restored || may_override;
         return !closed_tables().empty() && claims_.contains(peer.state) &&
-               !claims_.at(peer.state).tables.shadowed.empty();
+               (options_.is_forced || !claims_.at(peer.state).tables.shadowed.empty());
     });
     is_overridden_ = may_override && source_.view.is_current && target_.view.is_current && !is_running(own.id);
     is_started_ = true;
@@ -67,8 +67,8 @@ Task<void> RecordWatch::stop() {
     const auto leave = [](RecordWatch* self, Side side) -> Task<Unit> {
         auto& site = self->at(side);
         if (self->options_.self.count == 0 || !site.view.is_current || site.table.cluster().is_down()) co_return Unit{};
-        const auto traffic = co_await self->options_.data_plane->traffic();
-        auto done = co_await self->mark_bypasses(side, traffic.requests);
+        // The stopped data plane has no counters, so this assumes that it has served another request.
+        auto done = co_await self->mark_bypasses(side, site.requests + 1);
         if (done) done = co_await site.table.erase(self->options_.self.item());
         if (!done) self->log_.warn("cannot delete the heartbeat of this proxy", {kv("error", done.error())});
         co_return Unit{};

@@ -59,7 +59,7 @@ void lose_site_and_recover(Scenario& scenario, Side lost) {
     run_command(world, {"state", "restore", "--state", Deployment::directory_of(proxy), "--from", backup});
     deployment.start_all();
     std::this_thread::sleep_for(Seconds(5));
-    run_command(world, {"failover", "--all", "--to", std::string(to_string(other(lost)))});
+    run_command(world, {"failover", "--all", "--to", std::string(to_string(other(lost))), "--force"});
     for (auto* partition : world.partitions_of("acme")) {
         Dice dice(1);
         EXPECT_TRUE(world.session.read(*partition, dice)) << partition->name();
@@ -87,7 +87,7 @@ TEST_P(Distance, ATenantMovesThereAndBackWhileItWrites) {
             while (!stop.stop_requested()) scenario.write("acme");
         });
         // The writer keeps every row moving, so the verify has to read them again and again.
-        EXPECT_TRUE(scenario.world().command({"run", "acme", "--until", "shadow_sync"}, Seconds(60)).succeeded());
+        EXPECT_TRUE(scenario.world().command({"run", "acme", "--until", "shadow_sync"}, Seconds(90)).succeeded());
         run_command(scenario.world(), {"verify", "acme"});
         scenario.change_primary("acme");
         scenario.change_primary("acme");

@@ -392,10 +392,10 @@ class SecondSource {
         for (const auto& text :
              Words{world.application.tables.keyspace_definition("shop"), kLedger, ledger_entry("zinc", 7)})
             cluster_.execute(text).value();
-        proxy_ = spawn_penumbra(
-            host_, "annex",
-            {"serve", "--listen", "10.0.0.7:9042", "--state", host_.directory() / "penumbra", "--source", "10.0.4.1",
-             "--target", world.site(Side::target).contact_points(), "--tenant-column", "tenant_id", "--shards", "1"});
+        proxy_ = spawn_penumbra(host_, "annex",
+                                {"serve", "--listen", "10.0.0.7:9042", "--state", host_.directory() / "penumbra",
+                                 "--source", "10.0.4.1", "--target", world.site(Side::target).contact_points(),
+                                 "--tenant-column", "tenant_id", "--shards", "1", "--expected-clients", "Penumbra"});
         std::this_thread::sleep_for(Seconds(5));
     }
 
