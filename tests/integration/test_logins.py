@@ -269,6 +269,7 @@ def test_the_grants_that_check_names_are_enough_for_a_move(penumbra, guarded, co
         with pytest.raises(support.CommandFailed) as refused:
             process.cli("check", "-o", "json")
         found = {one["check"]: one["detail"] for one in refused.value.json["checks"]}
+        record = [one["detail"] for one in refused.value.json["checks"] if one["check"] == "record"]
         assert "system.truncated" in found[f"{scylla}_rights"]
 
         def grant_for_roles(part: int) -> None:
@@ -278,7 +279,8 @@ def test_the_grants_that_check_names_are_enough_for_a_move(penumbra, guarded, co
 
         grant_for_roles(0)
         for side, admin in admins.items():
-            for grant in re.findall(r"GRANT [^;]+;", found[f"{side}_rights"]):
+            (for_record,) = (detail for detail in record if f"the {side} cannot keep" in detail)
+            for grant in re.findall(r"GRANT [^;]+;", found[f"{side}_rights"] + for_record):
                 admin.execute(grant)
         own = connect(clusters["target"].inside, auth_provider=PlainTextAuthProvider(user, "e"))
 
@@ -293,7 +295,7 @@ def test_the_grants_that_check_names_are_enough_for_a_move(penumbra, guarded, co
 
         def rights_are_in_effect() -> bool:  # the servers cache permissions
             checks = {one["check"]: one for one in process.http("GET", "/v1/check")[1]["checks"]}
-            return "unknown on the" not in checks["other_clients"]["detail"] and all(
+            return "record" not in checks and "unknown on the" not in checks["other_clients"]["detail"] and all(
                 checks[f"{side}_rights"]["verdict"] == "good" for side in admins)
         support.eventually(rights_are_in_effect, "the grants are in effect", interval=0.5)
         assert "ScyllaDB 2026.2.0" in process.cli("status")
