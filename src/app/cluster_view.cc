@@ -199,8 +199,11 @@ Task<Result<cluster::OwnRights>> LiveClusterView::rights(Deadline by) {
 
 Task<cluster::OtherClients> LiveClusterView::other_clients(Nanos max_age, Deadline by) {
     if (clients_read_at_ && Shard::here().now() - *clients_read_at_ < max_age) co_return clients_;
-    clients_ =
-        co_await cluster::read_other_clients(session_.get(), cluster_.topology(), cluster_.options().pool.mark, by);
+    const auto topology = cluster_.topology();
+    const auto& mark = cluster_.options().pool.mark;
+    auto listed = co_await cluster::read_other_clients(session_.get(), topology, mark, by);
+    co_await abandoned_.remove_from(&listed, session_.get(), topology, mark, by);
+    clients_ = std::move(listed);
     clients_read_at_ = Shard::here().now();
     co_return clients_;
 }

@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "cluster/abandoned_clients.h"
 #include "cluster/cluster.h"
 #include "control/checks/find_row.h"
 #include "control/model/surroundings.h"
@@ -55,6 +56,7 @@ class LiveClusterView final : public control::ClusterView {
     /// By host id: the start at which the node's commitlog_sync_period was read, and whether that period is long.
     std::map<std::string, std::pair<std::int64_t, bool>> sync_periods_;
     cluster::OtherClients clients_;
+    cluster::AbandonedClients abandoned_;
     std::optional<SteadyTime> clients_read_at_;
     std::string scylla_version_ = "(version unknown)";  ///< as versions() saw it last
 };

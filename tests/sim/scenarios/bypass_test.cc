@@ -222,13 +222,16 @@ TEST(Bypass, ALostNodeOrPrimaryIsNoBypass) {
     });
 }
 
-TEST(Bypass, AProxyOfAnotherStateIsSuchAClient) {
+TEST(Bypass, AProxyOfAnotherStateIsSuchAClientUntilItsHostIsLost) {
     Scenario::play({"live_config"}, [](Scenario& scenario) {
         Accounts accounts(scenario);
         accounts.prove();
         scenario.deployment().start(scenario.deployment().second());
-        std::this_thread::sleep_for(Seconds(5));
+        std::this_thread::sleep_for(Seconds(25));
         EXPECT_THAT(accounts.verdict(), AllOf(StartsWith("unknown"), HasSubstr("(Penumbra)")));
+        // The nodes go on listing its connections.
+        scenario.deployment().second().host.lose_disk();
+        accounts.await_verdict("safe");
     });
 }
 

@@ -53,6 +53,8 @@ bool Session::wants(const Event& event) const {
 
 Status Session::dispatch(const cql::FrameView& frame) {
     const auto opcode = frame.header.opcode;
+    auto& listed = cluster_.nodes[node_].clients;
+    if (const auto own = listed.find(client_); own != listed.end()) ++own->second.requests;
     if (agreement_ && agreement_->version != frame.version())
         return refuse(ErrorCode::protocol_error, "Invalid message version");
     if (opcode != Opcode::options && (opcode == Opcode::startup) == agreement_.has_value())

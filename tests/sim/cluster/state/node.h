@@ -21,6 +21,7 @@ struct ClientInfo {
     std::string driver_version = {};
     std::int32_t protocol_version = 0;
     std::string user = {};  ///< empty before a login
+    std::int64_t requests = 0;
 };
 
 /// The schema that a node keeps until it hears of the next change.

@@ -92,6 +92,7 @@ void add_client(SystemRows& rows, const Endpoint& address, const ClientInfo& cli
                               {"port", encode_int(address.port())},
                               {"connection_stage", encode_text(client.stage)},
                               {"protocol_version", encode_int(client.protocol_version)},
+                              {"request_count", cql::encode_bigint(client.requests)},
                               {"ssl_enabled", cql::encode_boolean(false)}};
     if (!has_passwords || !client.user.empty())
         values.emplace_back("username", encode_text(has_passwords ? client.user : "anonymous"));

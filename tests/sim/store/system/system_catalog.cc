@@ -67,7 +67,7 @@ constexpr auto kTables = std::to_array<std::string_view>({
     "final_func text, initcond text, return_type text, state_func text, state_type text, "
     "PRIMARY KEY (keyspace_name, aggregate_name, argument_types))",
     "system_views.clients (address inet, port int, connection_stage text, driver_name text, driver_version text, "
-    "protocol_version int, ssl_enabled boolean, username text, PRIMARY KEY (address, port))",
+    "protocol_version int, request_count bigint, ssl_enabled boolean, username text, PRIMARY KEY (address, port))",
     "system_views.gossip_info (address inet, port int, status text, status_with_port text, "
     "PRIMARY KEY (address, port))",
     "system_views.max_partition_size (keyspace_name text, table_name text, mebibytes bigint, "
