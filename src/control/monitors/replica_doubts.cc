@@ -2,6 +2,7 @@
 
 #include <charconv>
 #include <cstdint>
+#include <memory>
 #include <utility>
 
 #include "sync/evidence/recent_writes.h"
@@ -41,8 +42,8 @@ bool is_long_sync_period(std::string_view setting) {
     // The other half of the window is for a slow disk.
     constexpr double kLongestMillis = sync::RecentWrites::kWindow * 1000.0 / 2;
     std::int64_t number = 0;
-    const auto* const end = setting.data() + setting.size();
-    const std::string_view unit(std::from_chars(setting.data(), end, number).ptr, end);
+    const auto parsed = std::from_chars(setting.data(), setting.data() + setting.size(), number);
+    const std::string_view unit(parsed.ptr, std::to_address(setting.end()));
     // An hour or a day is long in any case, so both count as minutes.
     const double millis_each = unit.empty() || unit == "ms" ? 1 : unit == "s" ? 1000 : 60'000;
     return static_cast<double>(number) * millis_each > kLongestMillis;
