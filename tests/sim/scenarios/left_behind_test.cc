@@ -111,7 +111,7 @@ TEST(LeftBehind, CompleteOutlastsItsRequestAndNoLaterCommandReusesItsVerify) {
         EXPECT_EQ(scenario.migration("acme").phase, Phase::target_primary) << "the operator has interrupted it";
 
         const auto verifies = clicks.outcomes_of("verify").size();
-        std::jthread operator_beside([&] {
+        const std::jthread operator_beside([&] {
             std::this_thread::sleep_for(Seconds(2));
             EXPECT_TRUE(scenario.deployment().run({"job", "pause", "acme"}, Seconds(5)).succeeded());
             std::this_thread::sleep_for(Seconds(40));

@@ -205,6 +205,7 @@ void fail_over(World& world, Words words, IfUnsafe if_unsafe) {
     try_failover(world, words);
 }
 
+// NOLINTNEXTLINE(performance-unnecessary-value-param): a refresh replaces the view that the caller has
 std::string follow_advice(World& world, MigrationView migration) {
     auto words = command_at(migration.next_command);
     // After the loss of a site, the operator confirms the phase that the backup has.
