@@ -17,7 +17,10 @@ std::string insert_of(std::size_t size) {
 
 class MemoryTest : public ::testing::Test {
   protected:
-    MemoryTest() {
+    explicit MemoryTest(std::chrono::seconds request_timeout = 4s)
+        : world{request_timeout, 60ms, {}, {}, [](World&, ProxyContext& context) {
+                    context.options.max_frame_bytes = 4u << 20;
+                }} {
         client = world.client();
         client->run(insert(10));
         world.settle();
@@ -35,7 +38,7 @@ class MemoryTest : public ::testing::Test {
         return frame;
     }
 
-    World world{4s, 60ms, {}, {}, [](World&, ProxyContext& context) { context.options.max_frame_bytes = 4u << 20; }};
+    World world;
     std::unique_ptr<Client> client;
     std::size_t base = 0;
 };
@@ -155,7 +158,13 @@ TEST_P(StalledShadowTest, TakesNoMemoryFromRequests) {
 INSTANTIATE_TEST_SUITE_P(Phases, StalledShadowTest, ::testing::Values(Phase::shadow_async, Phase::shadow_sync),
                          [](const auto& one) { return std::string(routing::to_string(one.param)); });
 
-TEST_F(MemoryTest, AnswersThatAClientDoesNotReadStayWithinTheBudget) {
+/// A sanitized build requires seconds for 30 MB of answers. No request may time out meanwhile.
+class UnreadAnswersTest : public MemoryTest {
+  protected:
+    UnreadAnswersTest() : MemoryTest(60s) {}
+};
+
+TEST_F(UnreadAnswersTest, AnswersThatAClientDoesNotReadStayWithinTheBudget) {
     constexpr std::int16_t kAnswers = 300;
     constexpr std::size_t kLimit = 3'000'000;
     world.source->on_request = [](const auto& asked) { asked.server->rows(asked, std::string(100'000, 'x')); };
