@@ -74,7 +74,7 @@ class RecordKeeper {
     Task<Status> check_serials();
     /// A state without its last serials must have the moved phases that the record has.
     Task<Result<std::string>> why_behind(RecordWatch::Newest latest);
-    /// Without the source, no claim shows whom a new state replaces. It does if the target knows only one.
+    /// A new state without a source replaces the stopped state that the target has recorded, if there is only one.
     Task<Status> replace_only_state();
     void see_bypasses();
     bool match_missing();
