@@ -141,7 +141,8 @@ void Kernel::unsupported(std::string_view call) {
     scheduler_.fail(fmt::format("the simulation does not support {}\n{}", call, stack_trace()));
 }
 
-void Kernel::capture(int descriptor, std::string_view text) {
+// NOLINTNEXTLINE(bugprone-exception-escape): fmt throws only for a precision that this format does not have
+void Kernel::capture(int descriptor, std::string_view text) noexcept {
     auto& captured = descriptor == STDOUT_FILENO ? program().output : program().errors;
     captured += text;
     if (!options_.echo_output) return;

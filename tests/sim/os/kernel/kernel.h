@@ -56,7 +56,7 @@ class Kernel {
     [[noreturn]] void unsupported(std::string_view call);
 
     /// Takes what the calling process writes to descriptor 1 or 2.
-    void capture(int descriptor, std::string_view text);
+    void capture(int descriptor, std::string_view text) noexcept;
 
   private:
     void run_thread_destructors();
