@@ -226,6 +226,11 @@ Task<void> Cluster::follow_events() {
         if (std::exchange(topology_dirty_, false) || retries_topology) {
             const auto reloaded = co_await load_topology();
             retries_topology = must_retry("cannot load the topology", reloaded);
+            // The schema carries the features, and no schema event follows an upgrade or a rollback.
+            if (schema()->features() != topology()->features) {
+                retries_schema = true;
+                schema_event_at_ = control_.clock().now();
+            }
         }
         const auto events = std::exchange(schema_events_, {});
         if (events.empty() && !retries_schema) continue;

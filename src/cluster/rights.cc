@@ -144,6 +144,10 @@ Task<Result<std::optional<OwnRights>>> read_user_rights(Session* session, std::s
 std::vector<std::string_view> auth_keyspaces(const cql::Schema& schema, std::string_view table) {
     std::vector<std::string_view> keyspaces{"system", "system_auth"};
     std::erase_if(keyspaces, [&](std::string_view keyspace) { return schema.table(keyspace, table) == nullptr; });
+    // ScyllaDB has them in `system` from 6.0, so only some nodes do during that upgrade.
+    const auto& features = schema.features();
+    if (keyspaces.size() > 1 && !features.empty() && !features.contains(cql::feature::kUncheckedTombstoneCompaction))
+        keyspaces.erase(keyspaces.begin());
     return keyspaces;
 }
 

@@ -1,7 +1,5 @@
 #include "cluster/schema_rows.h"
 
-#include <sstream>
-
 #include <fmt/format.h>
 
 #include "cluster/described_options.h"
@@ -82,11 +80,7 @@ Task<Result<SystemSchemaRows>> read_schema_rows(ControlConnection* control, Topo
         if (!answer && wanted[i].may_be_absent && cql::has_code(answer.error(), cql::ErrorCode::invalid)) continue;
         CO_TRY(*wanted[i].into, std::move(answer));
     }
-    if (scylla && !known->system_local.empty()) {
-        const auto features = known->system_local[0].text("supported_features");
-        std::istringstream names(features ? features.value() : std::string());
-        for (std::string one; std::getline(names, one, ',');) further.features.insert(one);
-    }
+    if (known) further.features = known->features;
     co_return rows;
 }
 

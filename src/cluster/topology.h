@@ -7,6 +7,7 @@
 
 #include "cluster/token_map.h"
 #include "cql/protocol/rows.h"
+#include "cql/schema/scylla_features.h"
 #include "cql/types/token.h"
 #include "cql/types/uuid.h"
 #include "runtime/endpoint.h"
@@ -49,6 +50,8 @@ struct Topology {
     Endpoint contact = {};  ///< where the first node was dialled
     /// The address that the first node advertises, if it responds only at `contact`.
     std::optional<Endpoint> bypassed = std::nullopt;
+    /// Those that every ScyllaDB node supports. An upgraded node refuses a new feature until the last node has it.
+    cql::Features features = {};
 
     /// Null if no node has this endpoint.
     const Node* node_at(const Endpoint& endpoint) const;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cstdlib>
+#include <sstream>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -29,6 +30,14 @@ Result<Node> read_node(const cql::Row& row, const Endpoint& fallback) {
         node.tokens.emplace_back(token);
     }
     return node;
+}
+
+/// Empty for Cassandra, and for a peer that has not announced its features yet.
+cql::Features features_in(const cql::Row& row) {
+    cql::Features features;
+    std::istringstream names(row.text("supported_features").value_or(""));
+    for (std::string one; std::getline(names, one, ',');) features.insert(one);
+    return features;
 }
 
 /// Where a peer takes clients: native_address of peers_v2, rpc_address of peers; 0.0.0.0 means the peer's own address.
@@ -97,6 +106,7 @@ Task<Status> TopologyReader::read_local(Topology* topology) {
     topology->nodes.push_back(node);
     if (auto id = me.uuid("schema_version")) topology->schema_version = id.value();
     if (topology->is_scylla) {
+        topology->features = features_in(me);
         // ScyllaDB alone has the table, and not in every version.
         const auto versions = co_await control_.read("SELECT version FROM system.versions WHERE key='local'");
         if (versions && !versions.value().empty()) {
@@ -124,6 +134,8 @@ Task<Status> TopologyReader::read_peers(Topology* topology) {
         // A row without tokens is a node that is joining or was never cleaned up: no driver uses it either.
         if (!peer || peer.value().tokens.empty() || (has_routes && peer.value().host_id == own_id)) continue;
         topology->nodes.push_back(peer.value());
+        if (const auto supported = features_in(row); !supported.empty())
+            std::erase_if(topology->features, [&](const auto& one) { return !supported.contains(one); });
     }
     const auto own_port = topology->nodes.size() > 1 ? topology->nodes.back().endpoint.port() : port;
     AWAIT_OK(locate_nodes(topology, peer_endpoint(topology->system_local[0], own_port)));

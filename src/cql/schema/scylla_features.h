@@ -7,7 +7,7 @@
 
 namespace penumbra::cql {
 
-/// The names in ScyllaDB's system.local.supported_features. A release keeps the names of all earlier ones.
+/// The names in the supported_features of all nodes of a ScyllaDB. A release keeps the names of all earlier ones.
 using Features = std::set<std::string, std::less<>>;
 
 /// The features that Penumbra asks for, from gms/feature_service.hh of ScyllaDB. A capability that has no feature of

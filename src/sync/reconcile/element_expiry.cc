@@ -39,6 +39,11 @@ bool shows_single_elements(const GuardedSession& session) {
     return schema && schema->features().contains(cql::feature::kElementTimes);
 }
 
+/// Every node supports a feature before the cluster enables it, which also requires that all are up.
+bool awaits_upgrade(const Error& error) {
+    return error.code == Errc::server && error.what.contains("until all nodes in the cluster are upgraded");
+}
+
 std::int64_t expiry_by_rule(const TtlRule& rule, const cql::Table& table, const RowImage& row, std::int64_t now) {
     if (rule.kind != TtlRule::Kind::row) return rule.kind == TtlRule::Kind::fixed ? now + rule.seconds : 0;
     std::int64_t last = 0;
@@ -107,9 +112,10 @@ Task<Result<ExpirySource>> find_element_expiries(Work* work, ShapePtr shape, std
     if (probes && shows_single_elements(work->pair.from)) {
         std::vector<RowElements> elements;
         for (const auto& row : rows) add_elements(*row.key, *row.image, elements);
-        AWAIT_OK(look_up_all(work, ElementLookup::plan(*shape, elements)));
+        const auto looked_up = co_await look_up_all(work, ElementLookup::plan(*shape, elements));
+        if (!looked_up && !awaits_upgrade(looked_up.error())) co_return fail(looked_up.error());
         // WRITETIME takes no element of a list.
-        std::erase_if(rows, [](const RowRef& row) { return row.image->wholes.empty(); });
+        if (looked_up) std::erase_if(rows, [](const RowRef& row) { return row.image->wholes.empty(); });
     }
     if (probes && shows_fragments(work->pair.from, shape->table())) {
         AWAIT_VALUE(rows, date_by_fragments(work, shape, std::move(rows)));
