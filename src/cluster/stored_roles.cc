@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "cluster/rights.h"
+#include "cluster/topology.h"
 #include "cql/protocol/error_message.h"
 
 namespace penumbra::cluster {
@@ -22,6 +23,11 @@ bool is_true(const cql::Row& row, std::string_view column) {
 std::set<std::string> names_in(const cql::Row& row, std::string_view column) {
     const auto names = row.texts(column);
     return names ? std::set(names.value().begin(), names.value().end()) : std::set<std::string>();
+}
+
+bool has_node_before(const Session& session, const std::string& release) {
+    const auto oldest = session.release_version();
+    return !session.is_scylla() && !oldest.empty() && version_less(oldest, release);
 }
 
 }  // namespace
@@ -57,12 +63,32 @@ Task<Result<std::set<std::string>>> read_restricted_roles(Session* session, Rest
     const auto table = restriction_table(*schema, kind);
     if (table.empty()) co_return roles;
     const std::string_view column = kind == Restriction::cidr_groups ? "cidr_groups" : "dcs";
-    AWAIT_VALUE(const auto rows,
-                session->read_at(kRolesLevel, fmt::format("SELECT role, {} FROM system_auth.{}", column, table), by));
+    auto select = fmt::format("SELECT role, {} FROM system_auth.{}", column, table);
+    auto read = co_await session->read_at(kRolesLevel, std::move(select), by);
+    // That node enforces no such restriction.
+    if (!read && predates_table(*session, kind == Restriction::cidr_groups ? "5.0" : "4.0", read.error()))
+        co_return roles;
+    CO_TRY(const auto rows, std::move(read));
     for (const auto row : rows) {
         if (!names_in(row, column).empty()) roles.emplace(text_of(row["role"].bytes()));
     }
     co_return roles;
+}
+
+Task<Result<bool>> may_enforce_cidr_rules(Session* session, Deadline by) {
+    const auto rows = co_await session->read_at(
+        cql::Consistency::one, "SELECT value FROM system_views.settings WHERE name = 'cidr_authorizer.class_name'", by);
+    if (!rows && !lacks_permission(rows.error())) co_return fail(rows.error());
+    if (!rows) co_return true;
+    if (rows.value().empty()) co_return !has_node_before(*session, "5.0");
+    const auto name = text_of(rows.value()[0]["value"].bytes());
+    co_return !name.empty() && !name.ends_with("AllowAllCIDRAuthorizer");
+}
+
+bool predates_table(const Session& session, const std::string& release, const Error& error) {
+    // The first comes from such a coordinator, and the second from such a replica.
+    return (cql::has_code(error, cql::ErrorCode::invalid) || cql::has_code(error, cql::ErrorCode::read_failure)) &&
+           has_node_before(session, release);
 }
 
 bool is_unauthorized(const Error& error) {

@@ -27,6 +27,12 @@ Task<Result<std::set<std::string>>> read_restricted_roles(Session* session, Rest
 /// In the keyspace system_auth. Empty if the cluster has no such table.
 std::string_view restriction_table(const cql::Schema& schema, Restriction kind);
 
+/// False only if a node's settings show that it enforces no CIDR rules.
+Task<Result<bool>> may_enforce_cidr_rules(Session* session, Deadline by);
+/// Whether a read has failed because a node from before Cassandra `release` lacks the table. The schema is that of one
+/// node, which may be ahead of the others in an upgrade.
+bool predates_table(const Session& session, const std::string& release, const Error& error);
+
 bool is_unauthorized(const Error& error);
 /// The same without the Unauthorized that Cassandra sends while it cannot read its own tables of permissions.
 bool lacks_permission(const Error& error);

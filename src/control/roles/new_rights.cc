@@ -115,14 +115,15 @@ class UserComparison {
         const bool is_on_rows = std::ranges::count(kOnRows, permission) > 0;
         const bool is_about_masks = permission == "UNMASK" || permission == "SELECT_MASKED";
         if (here_.rights.has(permission, resource) || (change_.is_login_cluster && !is_on_rows)) return false;
-        if (is_about_masks && !current_.has_masks) return false;
         if (resource == "<all roles>" || resource.starts_with("<role "))
             return current_.can_log_in(user_) && !here_.rights.has(permission, "<all roles>");
         const auto keyspace = keyspace_of_resource(resource);
         const bool is_function = resource.starts_with("<function ") || resource.starts_with("<all functions");
         cluster::Rights grant;
         grant.add(permission, resource);
-        for (auto table = change_.tables.lower_bound({keyspace, ""}); table != change_.tables.end(); ++table) {
+        // GRANT ALL includes these two from Cassandra 5.0, and an upgrade does not add them to an older grant.
+        const auto& tables = is_about_masks ? change_.masked_tables : change_.tables;
+        for (auto table = tables.lower_bound({keyspace, ""}); table != tables.end(); ++table) {
             if (!keyspace.empty() && table->first != keyspace) break;
             if (is_function
                     ? current_.has_function_permissions && !here_.rights.cover_functions(permission, table->first)

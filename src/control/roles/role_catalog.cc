@@ -65,7 +65,9 @@ Task<Status> add_private_columns(cluster::Session* session, RoleCatalog* catalog
         }
     }
     if (catalog->is_scylla || !schema->table("system_auth", "cidr_permissions")) co_return ok();
-    AWAIT_VALUE(const auto rows, read_auth(session, "SELECT role, cidr_groups FROM system_auth.cidr_permissions"));
+    auto rules = co_await read_auth(session, "SELECT role, cidr_groups FROM system_auth.cidr_permissions");
+    if (!rules && cluster::predates_table(*session, "5.0", rules.error())) co_return ok();
+    CO_TRY(const auto rows, std::move(rules));
     for (const auto row : rows) {
         const auto groups = row.texts("cidr_groups");
         const auto role = catalog->roles.find(text_or_empty(row, "role"));
@@ -88,6 +90,7 @@ Task<Status> add_skipped(cluster::Session* session, RoleCatalog* catalog, std::s
             fmt::format("any {} of a role, which only SELECT on {}.{} shows", what, keyspaces.front(), table));
         co_return ok();
     }
+    if (!read && cluster::predates_table(*session, "5.0", read.error())) co_return ok();
     CO_TRY(const auto rows, std::move(read));
     for (const auto row : rows) {
         catalog->skipped.push_back(
@@ -161,21 +164,29 @@ bool may_read(const cluster::OwnRights& own, const cql::Schema& schema, std::str
 
 constexpr std::array kRestrictionKinds{cluster::Restriction::datacenters, cluster::Restriction::cidr_groups};
 
-bool may_read_restrictions(const cluster::OwnRights& own, const cql::Schema& schema) {
-    return std::ranges::all_of(kRestrictionKinds, [&](cluster::Restriction kind) {
-        const auto table = cluster::restriction_table(schema, kind);
-        return table.empty() || may_read(own, schema, table);
-    });
-}
+using RestrictionsByRole = std::map<std::string, std::string>;
 
-Task<Status> add_restrictions(cluster::Session* session, RoleCatalog* catalog, Deadline by) {
+/// Returns nothing if Penumbra's user may not read restrictions that the cluster may enforce.
+Task<Result<std::optional<RestrictionsByRole>>> read_restrictions(cluster::Session* session,
+                                                                  const cluster::OwnRights* own, cql::SchemaPtr schema,
+                                                                  Deadline by) {
+    std::optional<RestrictionsByRole> found(std::in_place);
     for (const auto kind : kRestrictionKinds) {
-        AWAIT_VALUE(const auto names, cluster::read_restricted_roles(session, kind, by));
-        for (const auto& name : names)
-            catalog->roles[name].restriction =
-                kind == cluster::Restriction::cidr_groups ? "CIDR groups" : "data centres";
+        const bool is_cidr = kind == cluster::Restriction::cidr_groups;
+        const auto table = cluster::restriction_table(*schema, kind);
+        if (table.empty() || may_read(*own, *schema, table)) {
+            AWAIT_VALUE(const auto names, cluster::read_restricted_roles(session, kind, by));
+            for (const auto& name : names) (*found)[name] = is_cidr ? "CIDR groups" : "data centres";
+            continue;
+        }
+        bool may_enforce = true;
+        // Nobody can grant a right on this table before the upgrade to Cassandra 5.0.
+        if (is_cidr) {
+            AWAIT_VALUE(may_enforce, cluster::may_enforce_cidr_rules(session, by));
+        }
+        if (may_enforce) co_return std::optional<RestrictionsByRole>();
     }
-    co_return ok();
+    co_return found;
 }
 
 }  // namespace
@@ -187,8 +198,11 @@ Task<Result<RoleCatalog>> read_access(cluster::Session* session, std::string own
     if (!schema) co_return fail(Errc::unavailable, "its schema is not known yet");
     AWAIT_VALUE(const auto own, cluster::read_own_rights(session, own_user, by));
     catalog.is_complete = (own.unlimited || own.given.has("DESCRIBE", "<all roles>")) &&
-                          may_read(own, *schema, "roles") && may_read_restrictions(own, *schema) &&
+                          may_read(own, *schema, "roles") &&
                           (!catalog.is_scylla || may_read(own, *schema, "role_permissions"));
+    if (!catalog.is_complete) co_return catalog;
+    AWAIT_VALUE(const auto restrictions, read_restrictions(session, &own, schema, by));
+    catalog.is_complete = restrictions.has_value();
     if (!catalog.is_complete) co_return catalog;
 
     AWAIT_VALUE(auto grants, read_all_grants(session, std::move(own_user), &catalog, by));
@@ -205,7 +219,7 @@ Task<Result<RoleCatalog>> read_access(cluster::Session* session, std::string own
         role.member_of = std::move(one.member_of);
         if (grants) role.grants = std::move((*grants)[name]);
     }
-    AWAIT_OK(add_restrictions(session, &catalog, by));
+    for (const auto& [name, restriction] : *restrictions) catalog.roles[name].restriction = restriction;
     co_return catalog;
 }
 
