@@ -367,6 +367,7 @@ Task<void> Coordinator::decide(Coordinator* self) {
         const auto seen = Notifier::version_of(inputs);
         const auto failover_due = co_await self->failover_.poll();
         const auto job_due = co_await self->lifecycle_.poll();
+        self->state_watch_.see_element_times();
         co_await self->state_watch_.store_observations(false);
         const auto due = failover_due.or_sooner(job_due).or_sooner(self->state_watch_.observations_due());
         co_await Notifier::wait_for_any(inputs, seen, due, &self->stop_watching_);

@@ -1,9 +1,11 @@
 #include "control/state_watch.h"
 
+#include <algorithm>
 #include <functional>
 #include <utility>
 
 #include "control/model/verify_plan.h"
+#include "sync/io/work.h"
 
 namespace penumbra::control {
 
@@ -38,6 +40,22 @@ Task<void> StateWatch::store_observations(bool is_last) {
     }
     log_.warn("cannot store the observed statements; retry in 30 s", {kv("error", stored.error())});
     store_observations_at_ = Shard::here().now() + Seconds(30);
+}
+
+void StateWatch::see_element_times() {
+    bool are_hidden = false;
+    for (const auto side : routing::kSides) {
+        const auto topology = surroundings_.cluster(side).status().topology;
+        // No upgrade makes a verify compare the times of ScyllaDB's elements.
+        if (!topology || topology->is_scylla) return;
+        are_hidden |= cluster::version_less(topology->release_version(), "5.0");
+    }
+    const auto is_shadowed = [](const auto& one) { return routing::is_shadowed(one.second.phase); };
+    if (are_hidden && std::ranges::none_of(book_.all(), is_shadowed)) return;
+    const auto& evidence = surroundings_.evidence;
+    const auto now = Shard::here().clock().wall_micros();
+    // The last writes of the period may have the timestamps of a clock that is ahead.
+    evidence.observations->see_element_times(are_hidden, now + sync::kMaxClockLead + evidence.floors->lead(now));
 }
 
 void StateWatch::see_copied() {

@@ -30,6 +30,8 @@ class StateWatch {
     void see_lost_follow_ups();
     /// Doubts a shadow once the rows that it got without their TTL have expired on the primary.
     void see_lost_ttls();
+    /// Records the periods in which Cassandra 4 hid the times of a shadowed tenant's elements: see sync::DiffLimits.
+    void see_element_times();
     void see_journal_demand();
     void see_copied();
     /// Ends the failover of each standby whose primary is the source, once the target is ready again. Returns whether

@@ -22,7 +22,7 @@ std::int64_t resolution_of(Observation::Kind kind) {
     const bool is_exact = kind == future_cells_on_source || kind == future_cells_on_target || kind == preloaded ||
                           kind == copied_to_source || kind == purged_until || kind == lost_ttls ||
                           kind == stray_on_source || kind == stray_on_target || kind == clock_lead ||
-                          kind == unsent_ttls;
+                          kind == unsent_ttls || kind == element_times_hidden || kind == element_times_shown;
     return is_exact ? 1 : Observations::kResolution;
 }
 
@@ -78,6 +78,24 @@ bool Observations::may_have_purged(const std::string& keyspace, const std::strin
     const std::lock_guard lock(mutex_);
     const auto found = seen_.find({Observation::Kind::purged_until, keyspace, table});
     return found != seen_.end() && found->second >= since;
+}
+
+void Observations::see_element_times(bool are_hidden, std::int64_t now) {
+    using enum Observation::Kind;
+    if (are_hidden == (element_times_hidden_until() == INT64_MAX)) return;
+    const std::lock_guard lock(mutex_);
+    // The later value decides, also after the clock has gone back.
+    const auto last = seen_.find({are_hidden ? element_times_shown : element_times_hidden, {}, {}});
+    put({are_hidden ? element_times_hidden : element_times_shown, {}, {}},
+        last == seen_.end() ? now : std::max(now, last->second + 1));
+}
+
+std::optional<std::int64_t> Observations::element_times_hidden_until() const {
+    const std::lock_guard lock(mutex_);
+    const auto hidden = seen_.find({Observation::Kind::element_times_hidden, {}, {}});
+    const auto shown = seen_.find({Observation::Kind::element_times_shown, {}, {}});
+    if (hidden == seen_.end()) return std::nullopt;
+    return shown != seen_.end() && shown->second > hidden->second ? shown->second : INT64_MAX;
 }
 
 Observations::Seen Observations::of_table(Observation::Kind kind, const std::string& keyspace,

@@ -55,6 +55,9 @@ struct Observation {
         unsent_ttls = 25,
         /// Key-only rows may lack their TTL on both clusters, so the end of no original ends them.
         guessed_markers_on_both = 26,
+        /// The values are the last begin and the last end of a period in which a Cassandra hid the times of elements.
+        element_times_hidden = 27,
+        element_times_shown = 28,
     };
     Kind kind = Kind::unmergeable_read;
     std::string keyspace;
@@ -113,6 +116,10 @@ class Observations {
     routing::Side copied_side(routing::ScopeId scope, std::int64_t shadow_since) const;
     /// Whether the table may have lost the tombstone of a deletion since that time: see Kind::purged_until.
     bool may_have_purged(const std::string& keyspace, const std::string& table, std::int64_t since) const;
+    /// Records whether a cluster hides the timestamps and TTLs of elements. Only a change is a new observation.
+    void see_element_times(bool are_hidden, std::int64_t now);
+    /// When a cluster last hid them: INT64_MAX while one does, and nothing if none ever has.
+    std::optional<std::int64_t> element_times_hidden_until() const;
     /// Those of that kind and table, with any shape and scope.
     Seen of_table(Observation::Kind kind, const std::string& keyspace, const std::string& table) const;
     /// Turns the scope's Kind::unsent_ttls into Kind::lost_ttls, because no resync will send them.

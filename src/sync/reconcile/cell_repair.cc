@@ -102,7 +102,11 @@ Task<Status> CellRepair::save_for_undo(ShapePtr shape, Suspects suspects) {
     const auto shadow = routing::other(work_.pair.primary);
     const bool is_copy = work_.options.copied_side.value_or(routing::Side::target) == shadow;
     std::optional<std::int64_t> guessed_until;
-    if (is_copy && work_.from.times() == ElementTimes::hidden) guessed_until = work_.pair.unknown_timestamp;
+    const bool was_hidden = work_.from.times() == ElementTimes::hidden ||
+                            work_.options.evidence.observations->holds_for(Observation::guessed_timestamps_on(shadow),
+                                                                           shape->table().keyspace, shape->table().name,
+                                                                           work_.pair.scope_id);
+    if (is_copy && was_hidden) guessed_until = work_.pair.unknown_timestamp;
     std::vector<UndoEntry> entries;
     for (auto& suspect : *suspects) {
         if (!suspect.shadow) continue;

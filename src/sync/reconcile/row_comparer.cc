@@ -39,6 +39,22 @@ bool is_hidden(const Suspect& suspect, const CellDifference& difference) {
     return difference.kind == DifferenceKind::absent && difference.primary && was_written(*difference.primary);
 }
 
+/// Sets DiffLimits::hidden_until and DiffLimits::ruled. False if no cluster has hidden times during this shadowing.
+bool allow_hidden_times(const Work& work, const cql::Table& table, DiffLimits& limits) {
+    const auto& evidence = work.options.evidence;
+    const auto until = evidence.observations->element_times_hidden_until();
+    if (until <= work.pair.unknown_timestamp) return false;
+    limits.hidden_until = std::min(*until, work.latest_clock());
+    const auto rule = evidence.ttl_rules->find(table.keyspace, table.name);
+    for (const auto side : routing::kSides) {
+        if (!rule || rule->kind == TtlRule::Kind::none) break;
+        if (evidence.observations->holds_for(Observation::guessed_timestamps_on(side), table.keyspace, table.name,
+                                             work.pair.scope_id))
+            limits.ruled = side == work.pair.primary ? DiffLimits::Ruled::primary : DiffLimits::Ruled::shadow;
+    }
+    return true;
+}
+
 }  // namespace
 
 Suspects suspects_of(std::vector<RowKey> keys) {
@@ -136,9 +152,12 @@ std::vector<CellDifference> RowComparer::compare(const TableShape& shape, const 
     auto switched_at = work.options.switched_at;
     // A repair before the switch may have had to write above the tombstone of a clock that is ahead.
     if (switched_at) *switched_at += work.options.evidence.floors->lead(work.wall_micros());
-    return compare_rows(shape, primary, shadow,
-                        {is_verify ? now : now - tolerance.count(), tolerance.count(), work.latest_clock(), switched_at,
-                         &work.report.ignored_until});
+    DiffLimits limits{is_verify ? now : now - tolerance.count(), tolerance.count(), work.latest_clock(), switched_at,
+                      &work.report.ignored_until};
+    auto differences = compare_rows(shape, primary, shadow, limits);
+    // Most rows are equal, and take no lock of the evidence.
+    if (differences.empty() || !allow_hidden_times(work, shape.table(), limits)) return differences;
+    return compare_rows(shape, primary, shadow, limits);
 }
 
 std::vector<CellDifference> RowComparer::differences_of(const TableShape& shape, const Suspect& suspect) const {

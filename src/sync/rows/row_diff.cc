@@ -29,6 +29,17 @@ bool same_expiry(std::int64_t a, std::int64_t b, DiffLimits limits) {
     return std::abs(a - b) <= limits.tolerance_seconds || is_capped_for(a, b, limits.tolerance_seconds);
 }
 
+using ElementLife = WholeImage::Times;
+
+/// As same_expiry(), for an element that may have its TTL from a rule.
+bool same_element_expiry(ElementLife primary, ElementLife shadow, DiffLimits limits) {
+    if (same_expiry(primary.expires, shadow.expires, limits)) return true;
+    if (limits.ruled == DiffLimits::Ruled::neither || std::max(primary.written, shadow.written) > limits.hidden_until)
+        return false;
+    if (limits.ruled == DiffLimits::Ruled::primary) std::swap(primary, shadow);
+    return primary.expires != 0 && shadow.expires > primary.expires;
+}
+
 /// Whether everything that keeps the row alive is about to end (or, its key alone, nothing visible does).
 bool row_ends_soon(const RowImage& row, DiffLimits limits) {
     if (row.cells.empty() && row.wholes.empty()) return false;
@@ -59,9 +70,12 @@ std::optional<DifferenceKind> compare_cells(const TableShape& shape, const CellI
         return DifferenceKind::value;
     if (!p.written || !s.written) return std::nullopt;
     const bool may_be_later = s.written > p.written ? s.written <= limits.later_until : p.written <= limits.switched_at;
-    if (*p.written != *s.written && !may_be_later) return DifferenceKind::write_time;
-    if (!same_expiry(p.expires, s.expires, limits)) return DifferenceKind::expiry;
-    return std::nullopt;
+    const bool was_hidden = p.is_element && std::max(p.written, s.written) <= limits.hidden_until;
+    if (*p.written != *s.written && !may_be_later && !was_hidden) return DifferenceKind::write_time;
+    if (was_hidden ? same_element_expiry({*p.written, p.expires}, {*s.written, s.expires}, limits)
+                   : same_expiry(p.expires, s.expires, limits))
+        return std::nullopt;
+    return DifferenceKind::expiry;
 }
 
 struct ListElement {
@@ -125,7 +139,7 @@ void compare_wholes(const TableShape& shape, const RowImage& primary, const RowI
             out.push_back(difference);
         } else if (!p->times.empty() && p->times.size() == s->times.size() &&
                    !std::ranges::equal(p->times, s->times, [&](const auto& a, const auto& b) {
-                       return same_expiry(a.expires, b.expires, limits);
+                       return same_element_expiry(a, b, limits);
                    })) {
             difference.kind = DifferenceKind::expiry;
             out.push_back(difference);

@@ -38,6 +38,11 @@ struct DiffLimits {
     std::optional<std::int64_t> switched_at = std::nullopt;
     /// Is raised to the expiry of each cell that only one cluster has, and that ends too soon to count. May be null.
     std::int64_t* ignored_until = nullptr;
+    /// Microseconds. A cluster hid the times of elements until it was upgraded then, so nothing could keep them equal.
+    /// The timestamps of elements up to this time are not compared.
+    std::optional<std::int64_t> hidden_until = std::nullopt;
+    /// The cluster on which such elements got their TTL from the operator's rule. They may expire later there.
+    enum class Ruled : std::uint8_t { neither, primary, shadow } ruled = Ruled::neither;
 };
 
 /// The row's list or counter in that column, or null.
