@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <functional>
+#include <ranges>
 #include <tuple>
 
 #include <fmt/format.h>
@@ -188,6 +189,11 @@ class PoolSession final : public Session {
     std::vector<cql::Token> ring() const override {
         const auto topology = cluster_.topology();
         return topology ? topology->ring() : std::vector<cql::Token>();
+    }
+    std::vector<Endpoint> all_nodes() const override {
+        const auto topology = cluster_.topology();
+        if (!topology) return {};
+        return {std::from_range, std::views::transform(topology->nodes, &Node::endpoint)};
     }
     std::string release_version() const override {
         const auto topology = cluster_.topology();

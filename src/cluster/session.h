@@ -89,6 +89,8 @@ class Session {
     virtual Task<Result<cql::SchemaPtr>> schema_anew() = 0;
     /// All tokens of the ring, sorted; one range (previous, token] each, the first wraps.
     virtual std::vector<cql::Token> ring() const = 0;
+    /// Of all data centres. Empty if they are not known.
+    virtual std::vector<Endpoint> all_nodes() const { return {}; }
     /// Release version of the oldest node, e.g. "4.1.9"; ScyllaDB calls itself "3.0.8" (is_scylla tells).
     virtual std::string release_version() const = 0;
     virtual bool is_scylla() const = 0;

@@ -5,7 +5,6 @@
 #include "base/inject.h"
 #include "control/model/refusals.h"
 #include "sync/evidence/undo_check.h"
-#include "sync/io/truncation.h"
 #include "sync/pending/effect.h"
 
 namespace penumbra::control {
@@ -72,6 +71,7 @@ Task<Status> RepairUndo::apply_to(Action action, Migration migration, Selection 
     }
     auto reading = ids.empty() ? log_.list(migration.id, selection.after, kPageSize) : named(&migration, ids);
     AWAIT_VALUE(const auto entries, std::move(reading));
+    truncations_.reset();
     for (const auto& entry : entries) {
         if (action == Action::restore) {
             auto restored = co_await restore(&migration, &entry, ids.empty() ? Chosen::with_all : Chosen::by_id);
@@ -158,7 +158,10 @@ Task<Result<bool>> RepairUndo::was_emptied(sync::GuardedSession primary, const s
         return primary.select(std::move(text), std::move(values), options);
     };
     AWAIT_VALUE(const auto millis, sync::last_truncation(select, primary.is_scylla(), entry->keyspace, entry->table));
-    co_return millis && *millis >= written_at / 1000;
+    // Any node shows a recent TRUNCATE. An earlier one may be older than that node.
+    if (!truncations_) co_await truncations_.emplace().ask_all_nodes(primary);
+    const auto latest = std::max(millis.value_or(0), truncations_->of(primary, entry->keyspace, entry->table));
+    co_return latest > 0 && latest >= written_at / 1000;
 }
 
 Task<Status> RepairUndo::write(const Migration* migration, const sync::UndoEntry* entry, std::string statement) {

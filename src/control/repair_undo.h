@@ -11,6 +11,7 @@
 #include "sync/evidence/observations.h"
 #include "sync/evidence/undo_log.h"
 #include "sync/guard/guarded_session.h"
+#include "sync/io/truncation.h"
 
 namespace penumbra::control {
 
@@ -70,6 +71,8 @@ class RepairUndo {
     const sync::Observations& observations_;
     std::array<std::unique_ptr<cluster::Session>, 2> sessions_;  ///< by Side
     Turnstile commands_;                                         ///< two restores at once would add to a counter twice
+    /// Of all nodes of the primary, read once for each page of entries.
+    std::optional<sync::KnownTruncations> truncations_;
 };
 
 }  // namespace penumbra::control

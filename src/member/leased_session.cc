@@ -33,6 +33,7 @@ class LeasedSession final : public cluster::Session {
     }
     Task<Result<cql::SchemaPtr>> schema_anew() override { return session_->schema_anew(); }
     std::vector<cql::Token> ring() const override { return session_->ring(); }
+    std::vector<Endpoint> all_nodes() const override { return session_->all_nodes(); }
     std::string release_version() const override { return session_->release_version(); }
     bool is_scylla() const override { return session_->is_scylla(); }
     std::map<std::string, std::set<std::string>> racks() const override { return session_->racks(); }

@@ -48,6 +48,7 @@ class GuardedSession {
     std::string release_version() const { return session_->release_version(); }
     bool is_scylla() const { return session_->is_scylla(); }
     std::vector<cql::Token> ring() const { return session_->ring(); }
+    std::vector<Endpoint> all_nodes() const { return session_->all_nodes(); }
     cluster::Session::LocalReplicas local_replicas(std::string_view keyspace, cql::Token token) const {
         return session_->local_replicas(keyspace, token);
     }

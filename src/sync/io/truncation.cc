@@ -1,7 +1,11 @@
 #include "sync/io/truncation.h"
 
+#include <algorithm>
+
+#include "cql/protocol/requests.h"
 #include "cql/types/elements.h"
 #include "cql/types/scalars.h"
+#include "runtime/shard.h"
 
 namespace penumbra::sync {
 
@@ -67,6 +71,48 @@ Task<Result<Truncations>> last_truncations(SelectOnNode select, bool is_scylla) 
                                        : "SELECT truncated_at FROM system.local WHERE key = 'local'";
     AWAIT_VALUE(const auto rows, select(text, std::vector<cql::Cell>()));
     co_return is_scylla ? decode_rows(rows) : decode_map(rows);
+}
+
+void KnownTruncations::add(const Truncations& of_node) {
+    for (const auto& [id, millis] : of_node) latest_[id] = std::max(latest_[id], millis);
+}
+
+Task<void> KnownTruncations::ask_all_nodes(GuardedSession session) {
+    constexpr Nanos kNodeTimeout = Seconds(2);
+    const auto nodes = session.all_nodes();
+    if (nodes.size() < 2) co_return;
+    const auto by = Deadline::in(Shard::here().clock(), kNodeTimeout);
+    std::vector<Task<Result<Truncations>>> reads;
+    reads.reserve(nodes.size());
+    for (const auto& node : nodes) {
+        SelectOnNode select = [session, node, by](const std::string& text, const std::vector<cql::Cell>&) {
+            cql::Parameters parameters;
+            parameters.consistency = cql::Consistency::one;
+            Bytes request;
+            cql::encode_query(request, {}, text, parameters);
+            return session.select_frame(node, std::move(request), by);
+        };
+        reads.push_back(last_truncations(std::move(select), session.is_scylla()));
+    }
+    const auto answers = co_await when_all(std::move(reads));
+    for (const auto& answer : answers) {
+        if (answer) add(*answer);
+    }
+}
+
+std::int64_t KnownTruncations::of(const GuardedSession& session, std::string_view keyspace,
+                                  std::string_view table) const {
+    const auto schema = session.schema();
+    const auto* defined = schema ? schema->table(keyspace, table) : nullptr;
+    const auto found = defined != nullptr ? latest_.find(defined->id) : latest_.end();
+    return found == latest_.end() ? 0 : found->second;
+}
+
+void KnownTruncations::keep_only(const cql::Schema& schema) {
+    if (latest_.empty()) return;
+    Truncations kept;
+    for (const auto* table : schema.tables()) kept.insert(latest_.extract(table->id));
+    latest_ = std::move(kept);
 }
 
 }  // namespace penumbra::sync

@@ -411,7 +411,12 @@ Task<Result<std::optional<std::int64_t>>> RowMarkers::truncated_at(Requester* si
     const auto select = [side](std::string text, std::vector<cql::Cell> values) {
         return side->read(std::move(text), std::move(values), {}, 0, cql::Consistency::one);
     };
-    return last_truncation(select, side->session().is_scylla(), shape->table().keyspace, shape->table().name);
+    const auto& table = shape->table();
+    AWAIT_VALUE(const auto of_node, last_truncation(select, side->session().is_scylla(), table.keyspace, table.name));
+    KnownTruncations known;
+    co_await known.ask_all_nodes(side->session());
+    const auto of_any = known.of(side->session(), table.keyspace, table.name);
+    co_return of_any > of_node.value_or(0) ? std::optional(of_any) : of_node;
 }
 
 }  // namespace penumbra::sync

@@ -7,7 +7,6 @@
 #include <utility>
 
 #include "base/inject.h"
-#include "sync/io/truncation.h"
 #include "sync/rows/schema_check.h"
 #include "sync/sample/table_sample.h"
 
@@ -57,56 +56,6 @@ Task<bool> is_being_dropped(const SampleContext* context, SampleReads* reads, Ex
     co_return co_await context->evidence.clusters_changed->wait_until(by, is_gone, &reads->stop);
 }
 
-/// `recorded` is by Side.
-void report_truncation(const SampleContext& context, const SamplePass& pass, const Extent::TableName& name,
-                       const std::array<Truncations, 2>& recorded) {
-    const auto millis_on = [&](routing::Side side) -> std::int64_t {
-        const auto schema = context.clusters.of(side).schema();
-        const auto* table = schema ? schema->table(name.first, name.second) : nullptr;
-        const auto& all = recorded[static_cast<std::size_t>(side)];
-        return table != nullptr && all.contains(table->id) ? all.at(table->id) : 0;
-    };
-    for (const auto primary : routing::kSides) {
-        const auto millis = millis_on(routing::other(primary));
-        if (millis < millis_on(primary) + kOneTruncate) continue;
-        std::set<routing::ScopeId> scopes;
-        pass.router->table(name.first, name.second).for_each([&](const routing::Route& route) {
-            if (routing::primary_of(route.phase) == primary && pass.scopes.contains(route.scope))
-                scopes.insert(route.scope);
-        });
-        if (scopes.empty()) continue;
-        Finding finding{Finding::Finder::sample, {scopes.begin(), scopes.end()}, primary, pass.began_at, name};
-        finding.truncated_at = millis * 1000;
-        context.found(std::move(finding));
-    }
-}
-
-/// The picked rows may not show a TRUNCATE: later writes bring them back, and late ones to single replicas. A failed
-/// read goes to `warn` and leaves the sample complete, because the rows show most losses.
-Task<Status> find_truncations(const SampleContext* context, SamplePass* pass,
-                              const std::function<void(const Error&)>* warn) {
-    auto options = pass->reads.options;
-    options.budgets.clear();
-    Report report;
-    std::array<Truncations, 2> recorded;
-    for (const auto side : routing::kSides) {
-        Requester cluster(context->clusters.of(side), side, options, pass->reads.stop, report);
-        const SelectOnNode select = [&cluster](std::string text, std::vector<cql::Cell> values) {
-            return cluster.read(std::move(text), std::move(values), {}, 0, cql::Consistency::one);
-        };
-        auto all = co_await last_truncations(select, cluster.session().is_scylla());
-        if (!all) {
-            (*warn)(all.error());
-            co_return ok();
-        }
-        recorded[static_cast<std::size_t>(side)] = std::move(all).value();
-    }
-    // A table in doubt counts too. Its verify may take the missing rows for deletions that the primary has lost.
-    for (const auto* table : tables_in_scope(*pass->router->schema(), {}, ""))
-        report_truncation(*context, *pass, {table->keyspace, table->name}, recorded);
-    co_return ok();
-}
-
 }  // namespace
 
 Sampler::Sampler(SampleContext context, SamplerOptions options)
@@ -136,6 +85,58 @@ void Sampler::warn(std::string_view what, const Error& error) {
     // Status reports an outage.
     if (error.code == Errc::cancelled || error.code == Errc::unavailable) return;
     log_.limited(failures_, Shard::here().now()).warn(what, {kv("error", error)});
+}
+
+Task<void> Sampler::report_truncation(const SamplePass* pass, Extent::TableName name, routing::Side primary) {
+    const auto millis_on = [&](routing::Side side) {
+        return truncations_[static_cast<std::size_t>(side)].of(context_.clusters.of(side), name.first, name.second);
+    };
+    const auto millis = millis_on(routing::other(primary));
+    const auto is_on_shadow_alone = [&] { return millis >= millis_on(primary) + kOneTruncate; };
+    if (!is_on_shadow_alone()) co_return;
+    std::set<routing::ScopeId> scopes;
+    pass->router->table(name.first, name.second).for_each([&](const routing::Route& route) {
+        if (routing::primary_of(route.phase) == primary && pass->scopes.contains(route.scope))
+            scopes.insert(route.scope);
+    });
+    if (scopes.empty()) co_return;
+    // The nodes that were read so far may all be newer than the TRUNCATE.
+    if (auto& asked_for = all_asked_for_[static_cast<std::size_t>(primary)]; asked_for < millis) {
+        co_await truncations_[static_cast<std::size_t>(primary)].ask_all_nodes(context_.clusters.of(primary));
+        asked_for = std::max(asked_for, millis);
+        if (!is_on_shadow_alone()) co_return;
+    }
+    Finding finding{Finding::Finder::sample, {scopes.begin(), scopes.end()}, primary, pass->began_at, name};
+    finding.truncated_at = millis * 1000;
+    context_.found(std::move(finding));
+}
+
+/// The picked rows may not show a TRUNCATE: later writes bring them back, and late ones to single replicas. A failed
+/// read leaves the sample complete, because the rows show most losses.
+Task<Status> Sampler::find_truncations(SamplePass* pass) {
+    auto options = pass->reads.options;
+    options.budgets.clear();
+    Report report;
+    for (const auto side : routing::kSides) {
+        Requester cluster(context_.clusters.of(side), side, options, pass->reads.stop, report);
+        const SelectOnNode select = [&cluster](std::string text, std::vector<cql::Cell> values) {
+            return cluster.read(std::move(text), std::move(values), {}, 0, cql::Consistency::one);
+        };
+        const auto of_node = co_await last_truncations(select, cluster.session().is_scylla());
+        if (!of_node) {
+            warn("cannot read when tables were truncated; only the sampled rows can show a TRUNCATE", of_node.error());
+            co_return ok();
+        }
+        auto& known = truncations_[static_cast<std::size_t>(side)];
+        known.add(*of_node);
+        if (const auto schema = cluster.session().schema()) known.keep_only(*schema);
+    }
+    // A table in doubt counts too. Its verify may take the missing rows for deletions that the primary has lost.
+    for (const auto* table : tables_in_scope(*pass->router->schema(), {}, "")) {
+        const Extent::TableName name(table->keyspace, table->name);
+        for (const auto primary : routing::kSides) co_await report_truncation(pass, name, primary);
+    }
+    co_return ok();
 }
 
 Sampler::PassPtr Sampler::new_pass(WatchedScopes scopes, SampleSize size, bool is_paced) const {
@@ -274,12 +275,8 @@ Task<Status> Sampler::run_pass(PassPtr pass, SampleSize size) {
     const bool has_time = pass->reads.is_paced || pass->precedes_switch;
     if (has_time) pass->rows_per_partition = rows_for(*pass, tables, size);
     const bool follows_loss = pass->lost_token.has_value();
-    const std::function<void(const Error&)> warn_of_records = [this](const Error& error) {
-        warn("cannot read when tables were truncated; only the sampled rows can show a TRUNCATE", error);
-    };
     std::vector<Task<Status>> beside;
-    if (!pass->scopes.empty() && pass->router && pass->router->schema())
-        beside.push_back(find_truncations(&context_, pass.get(), &warn_of_records));
+    if (!pass->scopes.empty() && pass->router && pass->router->schema()) beside.push_back(find_truncations(pass.get()));
     auto sweeping = sweep(pass.get(), tables, points, std::move(beside));
     auto sampled = co_await std::move(sweeping);
     // The next sample looks for a new loss in all tables, which is more urgent than the largest ones.

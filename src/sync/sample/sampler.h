@@ -1,5 +1,6 @@
 #pragma once
 
+#include <array>
 #include <atomic>
 #include <functional>
 #include <map>
@@ -9,6 +10,7 @@
 
 #include "base/log.h"
 #include "runtime/gate.h"
+#include "sync/io/truncation.h"
 #include "sync/sample/continuous_verify.h"
 #include "sync/sample/row_picker.h"
 #include "sync/sample/sample_size.h"
@@ -74,6 +76,8 @@ class Sampler {
     Task<Status> sweep(SamplePass* pass, Tables tables, std::size_t points, std::vector<Task<Status>> workers);
     Task<void> finish_check(PassPtr pass, SampleSize size, OneShot<Status> outcome);
     Task<void> keep_sampling();
+    Task<Status> find_truncations(SamplePass* pass);
+    Task<void> report_truncation(const SamplePass* pass, Extent::TableName name, routing::Side primary);
     void warn(std::string_view what, const Error& error);
 
     const SampleContext context_;
@@ -81,6 +85,9 @@ class Sampler {
     std::map<Extent::TableName, std::shared_ptr<TableMemory>> memories_;
     std::optional<cql::Token> lost_token_;  ///< of the last regular sample: see SamplePass
     std::set<StopSignal*> running_;         ///< of the passes
+    std::array<KnownTruncations, 2> truncations_;  ///< by Side
+    /// By Side: the latest TRUNCATE of the other cluster for which all nodes of this one were asked.
+    std::array<std::int64_t, 2> all_asked_for_{};
     ContinuousVerify verify_;
     Log log_{"sync"};
     LogLimit failures_{Seconds(60)};
