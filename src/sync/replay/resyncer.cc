@@ -7,6 +7,8 @@
 #include "base/capacities.h"
 #include "base/inject.h"
 #include "cql/protocol/error_phrases.h"
+#include "cql/types/token.h"
+#include "cql/types/value.h"
 #include "sync/io/requester.h"
 #include "sync/pending/at_risk_log.h"
 #include "sync/pending/key_only_inserts.h"
@@ -49,6 +51,21 @@ bool may_renew_marker(const cql::Table& table, const Report& report, const Obser
     const bool is_unchanged_key_only = report.rows > 0 && report.cells == 0 && report.statements == 0;
     return is_unchanged_key_only && (table.default_ttl > 0 || observations.contains({Observation::Kind::marker_ttl,
                                                                                      table.keyspace, table.name}));
+}
+
+/// False if no row of the table can have this key. The write was then for an earlier table of that name, or was
+/// invalid.
+bool fits_key(const cql::Table& table, const Rows& rows) {
+    if (rows.partition_key.empty()) return true;
+    const auto fit = [](const auto& columns, const auto& values) {
+        return std::ranges::equal(columns, values, [](const cql::ColumnDef* column, BytesView value) {
+            return cql::validate(*column->type, value).has_value();
+        });
+    };
+    const auto columns = table.partition_key();
+    const auto parts = columns.size() == 1 ? Result<std::vector<BytesView>>(std::vector{BytesView(rows.partition_key)})
+                                           : cql::split_partition_key(rows.partition_key, columns.size());
+    return parts && fit(columns, *parts) && (rows.clustering.empty() || fit(table.clustering(), rows.clustering));
 }
 
 StepOutcome outcome_of_append(const Result<journal::EntryId>& entry) {
@@ -117,6 +134,18 @@ Task<StepOutcome> Resyncer::for_each_table(RunningStep step, TableStep run) {
         // A failover can leave the only copy of a table on the shadow. Its resyncs would block the way back.
         if (table == nullptr && !context_.control.is_changing(primary, rows) && !stands_for_missing_write(*step.queued))
             continue;
+        if (table != nullptr && !fits_key(*table, rows)) {
+            const auto& item = step.item();
+            // A client's DROP has removed the write. After a DROP past the proxy, the key may instead have been encoded
+            // by a stale schema, so the write may be anywhere in the new table.
+            if (run != &Resyncer::compare_rows || item.is_unacknowledged || !stands_for_missing_write(*step.queued) ||
+                context_.control.was_emptied_since(rows, item.entry.appended_at))
+                continue;
+            const Rows whole{rows.keyspace, rows.table, {}};
+            const auto entry = co_await append_resync(&context_.journal, context_.stream(), item.entry.scope, whole);
+            if (!entry) co_return outcome_of_append(entry);
+            continue;
+        }
         auto shape = shape_for_resync(schemas, step.scope->scope, step.scope->tenant_column, rows);
         if (!shape) co_return await_schema(rows, to_string(shape.error()));
         const Target target{step, rows, schemas, std::move(shape).value()};
