@@ -4,10 +4,10 @@
 
 namespace penumbra::cluster {
 
-Result<MaskedColumns> masked_columns(const cql::Rows& masks, const cql::Rows& rights) {
+Result<MaskedColumns> masked_columns(const cql::Rows& masks, const cql::Rows* rights) {
     MaskedColumns masked;
-    if (rights.empty()) return masked;
-    TRY(const auto given, Rights::from(rights));
+    if (rights != nullptr && rights->empty()) return masked;
+    TRY(const auto given, rights != nullptr ? Rights::from(*rights) : Result<Rights>());
     for (const auto& row : masks) {
         TRY(auto keyspace, row.text("keyspace_name"));
         TRY(auto table, row.text("table_name"));

@@ -1,6 +1,7 @@
 #include "cluster/schema_reader.h"
 
 #include <algorithm>
+#include <functional>
 #include <map>
 
 #include <fmt/format.h>
@@ -13,62 +14,90 @@ namespace penumbra::cluster {
 
 namespace {
 
-/// The UDTs of a cluster, parsed when first asked for, as they may refer to one another in any order.
-class UdtReader {
+/// Whether the type has more than `levels` levels below it.
+bool is_deeper_than(const cql::DataType& type, int levels) {
+    return std::ranges::any_of(type.elements, [levels](const cql::TypePtr& element) {
+        return levels == 0 || is_deeper_than(*element, levels - 1);
+    });
+}
+
+/// The types of a cluster. UDTs are parsed when first asked for, as they may refer to one another in any order.
+class TypeReader {
   public:
-    explicit UdtReader(const cql::Rows& rows) {
+    explicit TypeReader(const cql::Rows& rows) {
         for (const auto& row : rows) {
-            auto keyspace = row.text("keyspace_name");
-            auto name = row.text("type_name");
             auto names = row.texts("field_names");
             auto types = row.texts("field_types");
-            if (!keyspace || !name || !names || !types || names.value().size() != types.value().size()) continue;
-            raw_[{keyspace.value(), name.value()}] = {names.value(), types.value(), nullptr};
+            auto& raw = raw_[{std::string(text_of(row["keyspace_name"].bytes())),
+                              std::string(text_of(row["type_name"].bytes()))}];
+            const bool is_whole = names && types && names->size() == types->size();
+            // No type has an empty text, so this field is unreadable.
+            raw = is_whole ? Raw{*std::move(names), *std::move(types)} : Raw{{"list"}, {""}};
         }
     }
 
-    Result<cql::TypePtr> find(std::string_view keyspace, std::string_view name) {
-        const auto found = raw_.find({std::string(keyspace), std::string(name)});
-        if (found == raw_.end()) return fail(Errc::not_found, fmt::format("type {}.{} does not exist", keyspace, name));
-        auto& raw = found->second;
-        if (raw.parsed) return raw.parsed;
-        // Types cannot contain themselves; a server that says so would send us round in circles.
-        if (++depth_ > cql::kMaxTypeDepth)
-            return fail(Errc::malformed, fmt::format("type {}.{} is nested too deeply", keyspace, name));
-        std::vector<cql::UdtField> fields;
-        for (std::size_t i = 0; i < raw.names.size(); ++i) {
-            TRY(auto type, cql::parse_type(raw.types[i], keyspace,
-                                           [this](std::string_view ks, std::string_view n) { return find(ks, n); }));
-            fields.push_back({raw.names[i], std::move(type)});
-        }
-        --depth_;
-        raw.parsed = cql::udt_of(std::string(keyspace), std::string(name), std::move(fields));
-        return raw.parsed;
+    Result<cql::TypePtr> parse(std::string_view text, std::string_view keyspace) {
+        auto type = cql::parse_type(text, keyspace, [this](std::string_view in, std::string_view name) {
+            return find({std::string(in), std::string(name)});
+        });
+        if (type && (is_deeper_than(**type, cql::kMaxTypeDepth) || cql::is_unreadable(**type)))
+            return fail(Errc::unsupported, "a user type in it is unreadable, or is nested too deeply");
+        return type;
     }
 
-    Status add_all(cql::Schema& schema) {
-        for (const auto& [key, raw] : raw_) {
-            TRY(auto type, find(key.first, key.second));
-            schema.add_udt(std::move(type));
-        }
-        return ok();
+    void add_udts(cql::Schema& schema) {
+        for (auto& [key, raw] : raw_) schema.add_udt(read(key, raw));
     }
+
+    bool lacks_type() const { return lacks_type_; }
 
   private:
+    using Key = std::pair<std::string, std::string>;
     struct Raw {
         std::vector<std::string> names;
         std::vector<std::string> types;
-        cql::TypePtr parsed;
+        cql::TypePtr parsed = nullptr;
     };
-    std::map<std::pair<std::string, std::string>, Raw> raw_;
+
+    Result<cql::TypePtr> find(const Key& key) {
+        const auto found = raw_.find(key);
+        if (found == raw_.end()) {
+            lacks_type_ = true;
+            return fail(Errc::not_found, fmt::format("the type {} is unknown", key.second));
+        }
+        // This also ends the recursion of a type that contains itself.
+        if (found->second.parsed || depth_ <= cql::kMaxTypeDepth) return read(key, found->second);
+        is_cut_off_ = true;
+        return fail(Errc::unsupported, "types are nested too deeply");
+    }
+
+    cql::TypePtr read(const Key& key, Raw& raw) {
+        if (raw.parsed) return raw.parsed;
+        if (depth_++ == 0) is_cut_off_ = false;
+        std::vector<cql::UdtField> fields;
+        for (std::size_t i = 0; i < raw.names.size(); ++i) {
+            auto type = is_cut_off_ ? Result<cql::TypePtr>(cql::unreadable_type()) : parse(raw.types[i], key.first);
+            fields.push_back({raw.names[i], type ? *std::move(type) : cql::unreadable_type()});
+        }
+        auto udt = cql::udt_of(key.first, key.second, std::move(fields));
+        // An inner type of a chain that is too long may be readable by itself.
+        if (--depth_ == 0 || !is_cut_off_) raw.parsed = udt;
+        return udt;
+    }
+
+    std::map<Key, Raw> raw_;
     int depth_ = 0;
+    bool is_cut_off_ = false;  ///< the outermost type that is being read is too deep
+    bool lacks_type_ = false;
 };
 
-cql::ColumnKind kind_of(const std::string& text) {
+Result<cql::ColumnKind> kind_of(const cql::Row& row) {
+    TRY(const auto text, row.text("kind"));
     if (text == "partition_key") return cql::ColumnKind::partition_key;
     if (text == "clustering") return cql::ColumnKind::clustering;
     if (text == "static") return cql::ColumnKind::static_;
-    return cql::ColumnKind::regular;
+    if (text == "regular") return cql::ColumnKind::regular;
+    return fail(Errc::unsupported, fmt::format("the kind '{}' is unknown", text));
 }
 
 cql::Compact compact_by(const std::vector<std::string>& flags) {
@@ -96,67 +125,90 @@ void leave_out_hidden_columns(cql::Table& table) {
 
 using Tables = std::map<std::pair<std::string, std::string>, cql::Table>;
 
-/// Null if the table was dropped between the two reads. An event then starts another load.
-Result<cql::Table*> table_of(const cql::Row& row, Tables& tables) {
-    TRY(auto keyspace, row.text("keyspace_name"));
-    TRY(auto name, row.text("table_name"));
-    const auto found = tables.find({std::move(keyspace), std::move(name)});
-    return found == tables.end() ? nullptr : &found->second;
-}
-
-Status add_indexes(const cql::Rows& rows, Tables& tables) {
+/// `read` adds a row to its table. A failure marks only that table. `kind` and the column `name` say what a row is.
+Status add_to_tables(const cql::Rows& rows, std::string_view kind, std::string_view name, Tables& tables,
+                     const std::function<Status(const cql::Row&, cql::Table&)>& read) {
     for (const auto& row : rows) {
-        TRY(auto* table, table_of(row, tables));
-        if (table == nullptr) continue;
-        cql::Index index;
-        TRY(index.name, row.text("index_name"));
-        TRY(index.options, row.text_map("options"));
-        index.target = cql::index_target(index.options["target"]);
-        if (const auto name = index.options.find("class_name"); name != index.options.end())
-            index.class_name = name->second;
-        table->indexes.push_back(std::move(index));
+        TRY(auto keyspace, row.text("keyspace_name"));
+        TRY(auto table, row.text("table_name"));
+        const auto found = tables.find({std::move(keyspace), std::move(table)});
+        // The table was dropped between the two reads. An event then starts another load.
+        if (found == tables.end()) continue;
+        if (const auto added = read(row, found->second); !added)
+            mark_unreadable(found->second, fmt::format("the {} {}", kind, text_of(row[name].bytes())), added.error());
     }
     return ok();
 }
 
-Status add_dropped_columns(const cql::Rows& rows, Tables& tables) {
-    for (const auto& row : rows) {
-        TRY(auto* table, table_of(row, tables));
-        TRY(auto column, row.text("column_name"));
-        const auto time = row["dropped_time"];
-        if (table == nullptr || !time.has_value() || time.bytes().size() != 8) continue;
-        table->dropped[column] = load_be<std::int64_t>(time.bytes().data());
-    }
+Status add_column(const cql::Row& row, cql::Table& table, TypeReader& types) {
+    cql::ColumnDef column;
+    TRY(column.name, row.text("column_name"));
+    TRY(column.kind, kind_of(row));
+    if (auto position = row.int32("position")) column.position = position.value();
+    // "desc" from Cassandra, "DESC" from ScyllaDB.
+    if (auto order = row.text("clustering_order"))
+        column.descending = order.value() == "desc" || order.value() == "DESC";
+    const auto type = types.parse(text_of(row["type"].bytes()), table.keyspace);
+    // The column keeps its place, so that the key and the other columns are known.
+    column.type = type ? *type : cql::unreadable_type();
+    table.is_counter |= column.type->is_counter();
+    table.columns.push_back(std::move(column));
+    return type ? ok() : Status(fail(type.error()));
+}
+
+Status add_index(const cql::Row& row, cql::Table& table) {
+    cql::Index index;
+    TRY(index.name, row.text("index_name"));
+    TRY(index.options, row.text_map("options"));
+    index.target = cql::index_target(index.options["target"]);
+    if (const auto name = index.options.find("class_name"); name != index.options.end())
+        index.class_name = name->second;
+    table.indexes.push_back(std::move(index));
     return ok();
 }
 
-Status add_further_options(const FurtherSchemaRows& further, Tables& tables) {
-    for (const auto* rows : {&further.scylla_tables, &further.column_masks, &further.triggers}) {
-        for (const auto& row : *rows) {
-            TRY(auto* table, table_of(row, tables));
-            if (table == nullptr) continue;
-            if (rows == &further.scylla_tables) {
-                read_scylla_table_options(*rows, row, *table);
-            } else if (rows == &further.column_masks) {
-                TRY(const auto column, row.text("column_name"));
-                TRY(table->masks[column], read_mask(row));
-            } else {
-                TRY(auto trigger, row.text("trigger_name"));
-                table->triggers.push_back(std::move(trigger));
-            }
-        }
-    }
+Status add_dropped_column(const cql::Row& row, cql::Table& table) {
+    TRY(auto column, row.text("column_name"));
+    const auto time = row["dropped_time"];
+    if (time.has_value() && time.bytes().size() == 8)
+        table.dropped[column] = load_be<std::int64_t>(time.bytes().data());
     return ok();
 }
 
+Status add_mask(const cql::Row& row, cql::Table& table) {
+    TRY(const auto column, row.text("column_name"));
+    auto& mask = table.masks[column];
+    TRY(mask, read_mask(row));
+    return ok();
+}
+
+Status add_trigger(const cql::Row& row, cql::Table& table) {
+    TRY(auto trigger, row.text("trigger_name"));
+    table.triggers.push_back(std::move(trigger));
+    return ok();
+}
+
+Status add_further_rows(const FurtherSchemaRows& further, Tables& tables) {
+    TRY(add_to_tables(further.indexes, "index", "index_name", tables, add_index));
+    TRY(add_to_tables(further.dropped_columns, "dropped column", "column_name", tables, add_dropped_column));
+    TRY(add_to_tables(further.column_masks, "mask of the column", "column_name", tables, add_mask));
+    TRY(add_to_tables(further.triggers, "trigger", "trigger_name", tables, add_trigger));
+    const auto add_options = [&further](const cql::Row& row, cql::Table& table) {
+        read_scylla_table_options(further.scylla_tables, row, table);
+        return ok();
+    };
+    return add_to_tables(further.scylla_tables, "options of", "table_name", tables, add_options);
+}
+
+/// Penumbra does not interpret the types of a function. It compares their text.
 Status add_functions(const cql::Rows& rows, bool aggregates, cql::Schema& schema) {
     for (const auto& row : rows) {
         cql::Function function;
         function.is_aggregate = aggregates;
         TRY(function.keyspace, row.text("keyspace_name"));
         TRY(const auto name, row.text(aggregates ? "aggregate_name" : "function_name"));
-        TRY(const auto arguments, row.texts("argument_types"));
-        TRY(function.returns, row.text("return_type"));
+        const auto arguments = row.texts("argument_types").value_or(std::vector<std::string>{"?"});
+        function.returns = row.text("return_type").value_or("?");
         function.signature = fmt::format("{}({})", cql::quote_identifier(name), fmt::join(arguments, ", "));
         schema.add_function(std::move(function));
     }
@@ -178,8 +230,17 @@ Result<std::set<std::string>> record_keyspaces(const cql::Rows& tables, const cq
 
 }  // namespace
 
+void mark_unreadable(cql::Table& table, std::string_view part, const Error& why) {
+    if (!table.unreadable.empty()) return;
+    table.unreadable = fmt::format(
+        "Penumbra cannot read {} of {} ({}), so it cannot keep the table on two clusters. Drop that part or the table, "
+        "or leave the table out of the migration",
+        part, table.cql_name(), why.what);
+}
+
 Result<cql::SchemaPtr> build_schema(const cql::Rows& keyspaces, const cql::Rows& tables, const cql::Rows& columns,
-                                    const cql::Rows& types, const cql::Rows& views, const FurtherSchemaRows& further) {
+                                    const cql::Rows& types, const cql::Rows& views, const FurtherSchemaRows& further,
+                                    bool* lacks_type) {
     auto schema = std::make_shared<cql::Schema>();
     std::set<std::string> with_one_replica;
     TRY(const auto hidden, record_keyspaces(tables, types));
@@ -191,8 +252,8 @@ Result<cql::SchemaPtr> build_schema(const cql::Rows& keyspaces, const cql::Rows&
             schema->edit_keyspace_options(name)["durable_writes"] = "false";
         schema->add_keyspace(std::move(name), read_replication(row));
     }
-    UdtReader udts(types);
-    TRY(udts.add_all(*schema));
+    TypeReader udts(types);
+    udts.add_udts(*schema);
 
     Tables built;
     for (const auto& row : tables) {
@@ -206,8 +267,9 @@ Result<cql::SchemaPtr> build_schema(const cql::Rows& keyspaces, const cql::Rows&
         if (auto grace = row.int32("gc_grace_seconds")) table.gc_grace_seconds = grace.value();
         // No flags at all are a kind of their own. A server that does not show them has none of these tables.
         if (row["flags"].has_value()) {
-            TRY(const auto flags, row.texts("flags"));
-            table.compact = compact_by(flags);
+            const auto flags = row.texts("flags");
+            if (flags) table.compact = compact_by(*flags);
+            if (!flags) mark_unreadable(table, "the flags", flags.error());
         }
         if (auto id = row.uuid("id")) table.id = id.value();
         read_table_options(tables, row, table);
@@ -226,28 +288,10 @@ Result<cql::SchemaPtr> build_schema(const cql::Rows& keyspaces, const cql::Rows&
         read_table_options(views, row, view);
         built.emplace(std::pair(keyspace, name), std::move(view));
     }
-    for (const auto& row : columns) {
-        TRY(auto* table, table_of(row, built));
-        if (table == nullptr) continue;
-        cql::ColumnDef column;
-        TRY(auto name, row.text("column_name"));
-        TRY(auto kind, row.text("kind"));
-        TRY(auto type_text, row.text("type"));
-        TRY(auto type, cql::parse_type(type_text, table->keyspace,
-                                       [&](std::string_view ks, std::string_view n) { return udts.find(ks, n); }));
-        column.name = std::move(name);
-        column.kind = kind_of(kind);
-        column.type = std::move(type);
-        if (auto position = row.int32("position")) column.position = position.value();
-        // "desc" from Cassandra, "DESC" from ScyllaDB.
-        if (auto order = row.text("clustering_order"))
-            column.descending = order.value() == "desc" || order.value() == "DESC";
-        table->is_counter |= column.type->is_counter();
-        table->columns.push_back(std::move(column));
-    }
-    TRY(add_indexes(further.indexes, built));
-    TRY(add_dropped_columns(further.dropped_columns, built));
-    TRY(add_further_options(further, built));
+    const auto read_column = [&udts](const cql::Row& row, cql::Table& table) { return add_column(row, table, udts); };
+    TRY(add_to_tables(columns, "column", "column_name", built, read_column));
+    TRY(add_further_rows(further, built));
+    if (lacks_type != nullptr) *lacks_type = udts.lacks_type();
     for (auto& [key, table] : built) {
         leave_out_hidden_columns(table);
         table.has_one_replica = with_one_replica.contains(table.keyspace);
@@ -255,6 +299,7 @@ Result<cql::SchemaPtr> build_schema(const cql::Rows& keyspaces, const cql::Rows&
         if (const auto found = further.masked.find(key); found != further.masked.end()) {
             table.masked = found->second;
             table.masked_for = further.reader;
+            table.rights_error = further.rights_error;
         }
         schema->add_table(std::move(table));
     }

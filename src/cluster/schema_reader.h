@@ -17,11 +17,17 @@ struct FurtherSchemaRows {
     cql::Features features;
     MaskedColumns masked;  ///< for the user `reader`
     std::string reader;
+    std::string rights_error;          ///< see cql::Table
     cql::KeyspaceMapPtr keyspace_map;  ///< that has renamed the rows, or null
 };
-/// Puts a Schema together from the rows of system_schema.
+
+/// Sets Table::unreadable, unless it is set. `part` is such as "the column v".
+void mark_unreadable(cql::Table& table, std::string_view part, const Error& why);
+
+/// Puts a Schema together from the rows of system_schema. A definition that cannot be read is marked, and fails
+/// nothing: see cql::Table::unreadable. `lacks_type` is set if one names a type that the rows lack.
 Result<cql::SchemaPtr> build_schema(const cql::Rows& keyspaces, const cql::Rows& tables, const cql::Rows& columns,
                                     const cql::Rows& types, const cql::Rows& views,
-                                    const FurtherSchemaRows& further = {});
+                                    const FurtherSchemaRows& further = {}, bool* lacks_type = nullptr);
 
 }  // namespace penumbra::cluster

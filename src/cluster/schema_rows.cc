@@ -10,19 +10,24 @@ namespace penumbra::cluster {
 
 namespace {
 
-/// The columns that `user` does not see.
-Task<Result<MaskedColumns>> read_masks(ControlConnection* control, std::string user) {
-    if (user.empty()) co_return MaskedColumns{};
-    auto masks_read =
-        co_await control->read("SELECT keyspace_name, table_name, column_name FROM system_schema.column_masks");
-    // A server without masks has no such table.
-    if (!masks_read && cql::has_code(masks_read.error(), cql::ErrorCode::invalid)) co_return MaskedColumns{};
-    CO_TRY(const auto masks, std::move(masks_read));
-    if (masks.empty()) co_return MaskedColumns{};
+/// The columns of `masks` that `user` does not see.
+Task<Result<MaskedColumns>> read_masks(ControlConnection* control, const cql::Rows* masks, std::string user) {
+    // A cluster that asks for no login has no use for the user, and shows every value.
+    if (user.empty() || masks->empty() || (control->is_open() && !control->get()->authenticator()))
+        co_return MaskedColumns{};
     AWAIT_VALUE(const auto roles, control->read("LIST ROLES OF " + cql::quote_identifier(user)));
     if (has_superuser(roles)) co_return MaskedColumns{};
-    AWAIT_VALUE(const auto rights, control->read("LIST ALL PERMISSIONS OF " + cql::quote_identifier(user)));
-    co_return masked_columns(masks, rights);
+    auto listed = co_await control->read("LIST ALL PERMISSIONS OF " + cql::quote_identifier(user));
+    if (!listed && listed.error().what.contains("AllowAllAuthorizer")) co_return MaskedColumns{};
+    CO_TRY(const auto rights, std::move(listed));
+    co_return masked_columns(*masks, &rights);
+}
+
+Task<std::optional<cql::Uuid>> read_own_version(ControlConnection* control) {
+    const auto rows = co_await control->read("SELECT schema_version FROM system.local WHERE key='local'");
+    if (!rows || rows->empty()) co_return std::nullopt;
+    const auto id = (*rows)[0].uuid("schema_version");
+    co_return id ? std::optional(*id) : std::nullopt;
 }
 
 }  // namespace
@@ -40,10 +45,7 @@ std::map<std::string, Replication> SystemSchemaRows::replications() const {
 Task<Result<SystemSchemaRows>> read_schema_rows(ControlConnection* control, TopologyPtr known) {
     SystemSchemaRows rows;
     // Before the tables are read: what changes in between is then taken for a later version, and read once more.
-    auto version_read = co_await control->read("SELECT schema_version FROM system.local WHERE key='local'");
-    if (version_read && !version_read.value().empty()) {
-        if (auto id = version_read.value()[0].uuid("schema_version")) rows.version = id.value();
-    }
+    rows.version = co_await read_own_version(control);
     struct Read {
         std::string_view table, columns;
         cql::Rows* into;
@@ -89,8 +91,21 @@ Task<Result<cql::SchemaPtr>> complete_schema(ControlConnection* control, const P
     auto& further = rows->further;
     further.keyspace_map = options->keyspace_map;
     further.reader = options->credentials.username;
-    AWAIT_VALUE(further.masked, read_masks(control, further.reader));
-    CO_TRY(auto schema, build_schema(rows->keyspaces, rows->tables, rows->columns, rows->types, rows->views, further));
+    auto masked = co_await read_masks(control, &further.column_masks, further.reader);
+    if (!masked && masked.error().code == Errc::server) {
+        // Only the tables with masks depend on the answer. Cluster::watch_masks asks again.
+        further.rights_error = masked.error().what;
+        masked = masked_columns(further.column_masks, nullptr);
+    }
+    CO_TRY(further.masked, std::move(masked));
+    bool lacks_type = false;
+    CO_TRY(auto schema,
+           build_schema(rows->keyspaces, rows->tables, rows->columns, rows->types, rows->views, further, &lacks_type));
+    if (lacks_type) {
+        // The tables of system_schema are not read at one moment, so the type may only be new or just dropped.
+        const auto version = co_await read_own_version(control);
+        if (version != rows->version) co_return fail(Errc::unavailable, "a type changed while the schema was read");
+    }
     if (known && !known->is_scylla && !version_less(known->release_version(), "6.0")) {
         AWAIT_VALUE(const auto statements, control->read("DESCRIBE SCHEMA"));
         CO_TRY(schema, with_described_options(*schema, statements));

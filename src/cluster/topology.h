@@ -44,6 +44,7 @@ struct Topology {
     std::string scylla_version;  ///< its own, of the node that was asked; release_version is the Cassandra it resembles
     cql::Rows system_local;      ///< as it came, for the virtual one
     bool has_peers_v2 = false;
+    bool has_client_routes = false;  ///< system.client_routes was read for the nodes' routes
     cql::ProtocolVersion newest_version = cql::ProtocolVersion::v4;  ///< that every node speaks
     bool tablets = false;   ///< its nodes tell where tablets are, in payloads of responses
     TokenMapPtr token_map;  ///< of these nodes; null until the schema was read, or when the partitioner is not Murmur3

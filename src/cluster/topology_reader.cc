@@ -9,6 +9,7 @@
 
 #include "cluster/refused_services.h"
 #include "cluster/ring_members.h"
+#include "cql/protocol/error_message.h"
 
 namespace penumbra::cluster {
 
@@ -150,7 +151,15 @@ Task<Status> TopologyReader::locate_nodes(Topology* topology, std::optional<Endp
     if (!routes.empty()) {
         cql::Rows published;
         if (!routes.private_links.empty()) {
-            AWAIT_VALUE(published, control_.read("SELECT * FROM system.client_routes"));
+            auto read = co_await control_.read("SELECT * FROM system.client_routes");
+            // Without the table there is no connection over which `check` could list the user's permissions.
+            if (!read && cql::has_code(read.error(), cql::ErrorCode::unauthorized)) {
+                read.error().what +=
+                    fmt::format(". Run as an administrator: GRANT SELECT ON TABLE system.client_routes TO {};",
+                                cql::quote_identifier(options_.pool.credentials.username));
+            }
+            CO_TRY(published, std::move(read));
+            topology->has_client_routes = true;
         }
         own.endpoint = advertised.value_or(contact);
         routes.assign(topology->nodes, published, options_.pool.tls != nullptr, control_.get()->options().route);

@@ -120,11 +120,11 @@ Task<Result<cql::ddl::SchemaDetails>> read_functions(cluster::Session* session) 
             const bool aggregate = what == "aggregates";
             auto called = row.text(aggregate ? "aggregate_name" : "function_name");
             CO_TRY(const auto function, std::move(called));
-            CO_TRY(const auto arguments, row.texts("argument_types"));
-            auto statement = aggregate ? create_aggregate(row) : create_function(row);
-            CO_TRY(auto create, std::move(statement));
-            const auto signature = fmt::format("{}({})", cql::quote_identifier(function), fmt::join(arguments, ", "));
-            details.functions.emplace_back(std::pair(in, signature), std::move(create));
+            const auto arguments = row.texts("argument_types");
+            auto create = aggregate ? create_aggregate(row) : create_function(row);
+            if (!arguments || !create) continue;  // The comparison of the schemas names it as missing.
+            const auto signature = fmt::format("{}({})", cql::quote_identifier(function), fmt::join(*arguments, ", "));
+            details.functions.emplace_back(std::pair(in, signature), *std::move(create));
         }
     }
     co_return details;

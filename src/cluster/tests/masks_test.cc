@@ -19,11 +19,14 @@ cql::RowsBuilder rows_of(std::vector<std::string> columns, const std::vector<std
     return out;
 }
 
+cql::Rows three_masks() {
+    return as_rows(rows_of({"keyspace_name", "table_name", "column_name"},
+                           {{"app", "people", "mail"}, {"app", "people", "phone"}, {"app", "orders", "card"}}));
+}
+
 MaskedColumns masked(const std::vector<std::vector<std::string>>& rights) {
-    const auto masks = rows_of({"keyspace_name", "table_name", "column_name"},
-                               {{"app", "people", "mail"}, {"app", "people", "phone"}, {"app", "orders", "card"}});
-    const auto listed = rows_of({"role", "resource", "permission"}, rights);
-    return masked_columns(as_rows(masks), as_rows(listed)).value();
+    const auto listed = as_rows(rows_of({"role", "resource", "permission"}, rights));
+    return masked_columns(three_masks(), &listed).value();
 }
 
 TEST(Masks, ARightOnWhatHoldsTheTableUnmasksIt) {
@@ -39,6 +42,10 @@ TEST(Masks, ARightOnWhatHoldsTheTableUnmasksIt) {
 
 TEST(Masks, WithoutAnyRightNobodyIsAskedForOne) {
     EXPECT_TRUE(masked({}).empty()) << "a superuser, or no authorization at all";
+}
+
+TEST(Masks, UnknownRightsUnmaskNothing) {
+    EXPECT_EQ(masked_columns(three_masks(), nullptr).value(), masked({{"svc", "<keyspace app>", "SELECT"}}));
 }
 
 }  // namespace

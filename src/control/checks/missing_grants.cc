@@ -99,10 +99,11 @@ std::vector<std::string> missing_grants(const cluster::OwnRights& own, const cql
 
 std::vector<std::string> missing_other_grants(const cluster::OwnRights& own, const cql::Schema& there,
                                               const std::vector<const cql::Table*>& tables,
-                                              const std::vector<cql::Function>& functions) {
+                                              const std::vector<cql::Function>& functions, bool reads_client_routes) {
     std::vector<std::string> grants;
     if (own.unlimited) return grants;
     const auto read = [&](auto keyspace, auto table) { add_select(own, keyspace, table, grants); };
+    if (reads_client_routes) read("system", "client_routes");
     if (there.is_scylla()) {
         for (const auto table : kScyllaSystemTables) read("system", table);
     } else if (there.table("system", "peers_v2") != nullptr) {
@@ -118,7 +119,7 @@ std::vector<std::string> missing_other_grants(const cluster::OwnRights& own, con
     std::set<std::string> keyspaces;
     for (const auto* table : tables) {
         const auto* twin = there.table(table->keyspace, table->name);
-        if (twin != nullptr && !twin->masked.empty())
+        if (twin != nullptr && !twin->masked.empty() && twin->rights_error.empty())
             grants.push_back(grant_text(own, "UNMASK", "TABLE " + twin->cql_name()));
         if (there.has_keyspace(table->keyspace)) keyspaces.insert(table->keyspace);
     }
@@ -141,6 +142,8 @@ std::vector<std::string> missing_optional_grants(const cluster::OwnRights& own, 
         if (there.is_scylla() == (keyspace == "system") && there.table("system", sign) != nullptr)
             add_select(own, keyspace, table, grants);
     }
+    const auto has_tablets = [&there](const auto& keyspace) { return there.uses_tablets(keyspace.first); };
+    if (std::ranges::any_of(there.keyspaces(), has_tablets)) add_select(own, "system", "tablets", grants);
     return grants;
 }
 

@@ -18,10 +18,11 @@ std::vector<std::string> missing_grants(const cluster::OwnRights& own, const cql
 /// `functions` that `schema copy` has yet to create.
 std::vector<std::string> missing_other_grants(const cluster::OwnRights& own, const cql::Schema& there,
                                               const std::vector<const cql::Table*>& tables,
-                                              const std::vector<cql::Function>& functions);
+                                              const std::vector<cql::Function>& functions,
+                                              bool reads_client_routes = false);
 
 /// The same for what a migration can do without: `rehearse`, an application's CREATE KEYSPACE, and the gates' reads of
-/// guardrails and of the ring.
+/// guardrails, of the ring and of tablets.
 std::vector<std::string> missing_optional_grants(const cluster::OwnRights& own, const cql::Schema& there);
 
 }  // namespace penumbra::control

@@ -78,6 +78,21 @@ Finding about_keyspace_map(const cql::KeyspaceMap& map, const cql::Schema& sourc
     return {"keyspace_map", Verdict::good, map.text()};
 }
 
+/// The tables and types of a cluster that Penumbra cannot read, whether they move or not.
+std::vector<std::string> unreadable_objects(const cql::Schema& schema) {
+    std::vector<std::string> problems;
+    for (const auto* table : schema.tables()) {
+        if (!table->unreadable.empty() && !routing::belongs_to_server(schema, *table))
+            problems.push_back(table->unreadable);
+    }
+    for (const auto& [keyspace, replication] : schema.keyspaces()) {
+        for (const auto& type : schema.udts(keyspace)) {
+            if (auto problem = cql::type_problem(*type); !problem.empty()) problems.push_back(std::move(problem));
+        }
+    }
+    return problems;
+}
+
 /// The tables that an operator means to move, and the others of the source.
 struct Moving {
     std::vector<const cql::Table*> now, later;
@@ -156,7 +171,9 @@ Task<Finding> about_rights(std::string about, ClusterView* cluster, const Moving
     std::vector<std::string> missing, later;
     if (own && there) {
         missing = missing_grants(own.value(), *there, moving->now);
-        std::ranges::move(missing_other_grants(own.value(), *there, moving->now, moving->functions),
+        const auto topology = cluster->status().topology;
+        std::ranges::move(missing_other_grants(own.value(), *there, moving->now, moving->functions,
+                                               topology && topology->has_client_routes),
                           std::back_inserter(missing));
         later = missing_grants(own.value(), *there, moving->later);
         // One paste gives everything. Alone, these rights are only advice.
@@ -236,6 +253,8 @@ Task<std::vector<Finding>> Preflight::advise_on_clusters() {
         const auto& cluster = side == routing::Side::source ? surroundings_.source : surroundings_.target;
         auto status = cluster.status();
         if (!status.topology || !cluster.is_up()) continue;
+        if (const auto schema = cluster.schema())
+            advise(fmt::format("{}_unreadable", routing::to_string(side)), unreadable_objects(*schema));
         // The cluster's own line reports the control connection.
         std::erase_if(status.down, [](const auto& one) { return one.is_control_connection; });
         advise(fmt::format("{}_nodes", routing::to_string(side)), node_advice(side, *status.topology, status.down));

@@ -196,6 +196,9 @@ std::vector<std::string> missing_statements(const Schema& from, const Schema& to
     Texts out;
     for (const auto* table : from.tables()) {
         if (!keyspaces.contains(table->keyspace) || from.is_servers_own(*table)) continue;
+        // The comparison of the schemas names what is left out here.
+        const auto* base = table->is_view ? from.table(table->keyspace, table->base) : nullptr;
+        if (!table->unreadable.empty() || (base != nullptr && !base->unreadable.empty())) continue;
         const auto* there = to.table(table->keyspace, table->name);
         if (table->is_view) {
             if (there == nullptr) views.push_back(create_view(*table, to));
@@ -216,7 +219,9 @@ std::vector<std::string> missing_statements(const Schema& from, const Schema& to
         if (!keyspaces.contains(keyspace)) continue;
         if (!to.has_keyspace(keyspace)) out.push_back(create_keyspace(keyspace, from, to));
         std::set<std::string> seen;
-        for (const auto& type : from.udts(keyspace)) add_type(*type, from, to, seen, types);
+        for (const auto& type : from.udts(keyspace)) {
+            if (!is_unreadable(*type)) add_type(*type, from, to, seen, types);
+        }
     }
     for (const auto& [name, statement] : details.functions) {
         if (!keyspaces.contains(name.first)) continue;

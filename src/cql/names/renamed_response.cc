@@ -5,6 +5,7 @@
 
 #include "cql/names/renamed_text.h"
 #include "cql/protocol/cursor.h"
+#include "cql/protocol/type_walk.h"
 
 namespace penumbra::cql {
 
@@ -67,31 +68,6 @@ class ResponseWalk {
         in_.string();
     }
 
-    void type(int depth) {
-        if (depth > kMaxTypeDepth) in_.take(in_.left());
-        const auto inner = [this, depth] { type(depth + 1); };
-        switch (static_cast<TypeKind>(in_.u16())) {
-            case TypeKind::custom:
-                return custom_type();
-            case TypeKind::list:
-            case TypeKind::set:
-                return inner();
-            case TypeKind::map:
-                return repeat(2, inner);
-            case TypeKind::tuple:
-                return repeat(in_.u16(), inner);
-            case TypeKind::udt:
-                keyspace();
-                in_.string();
-                return repeat(in_.u16(), [&] {
-                    in_.string();
-                    inner();
-                });
-            default:
-                return;
-        }
-    }
-
     void columns(std::uint32_t flags, std::uint32_t count) {
         if (flags & metadata_flag::kNoMetadata) return;
         const bool has_one_table = (flags & metadata_flag::kGlobalTable) != 0;
@@ -103,7 +79,7 @@ class ResponseWalk {
         repeat(count, [&] {
             if (!has_one_table) table();
             in_.string();
-            type(0);
+            walk_type(in_, [this] { custom_type(); }, [this] { keyspace(); });
         });
     }
 

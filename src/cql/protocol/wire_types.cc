@@ -8,13 +8,24 @@
 #include <fmt/format.h>
 
 #include "cql/protocol/notation.h"
+#include "cql/protocol/type_walk.h"
 
 namespace penumbra::cql {
 
 namespace {
 
+/// A client can use a statement whose types Penumbra does not follow to their end.
+Result<TypePtr> read_unparsed_type(Reader& in) {
+    Cursor cursor(in.rest(), 0);
+    const auto pass_text = [&cursor] { cursor.string(); };
+    walk_type(cursor, pass_text, pass_text);
+    TRY(cursor.status());
+    TRY(const auto encoded, in.take(cursor.position()));
+    return unreadable_type(std::string(text_of(encoded)));
+}
+
 Result<TypePtr> read_type_at(Reader& in, int depth) {
-    if (depth > kMaxTypeDepth) return fail(Errc::malformed, "types are nested too deeply");
+    if (depth > kMaxTypeDepth) return read_unparsed_type(in);
     TRY(const auto code, in.u16());
     const auto kind = static_cast<TypeKind>(code);
     switch (kind) {
@@ -70,6 +81,10 @@ Result<TypePtr> read_type(Reader& in) {
 }
 
 void write_type(Writer& out, const DataType& type) {
+    if (!type.encoded.empty()) {
+        out.raw(type.encoded);
+        return;
+    }
     if (!type.class_name.empty() || type.kind == TypeKind::vector || type.kind == TypeKind::custom) {
         out.u16(static_cast<std::uint16_t>(TypeKind::custom));
         write_string(out, type.class_name.empty() ? to_marshal_class(type) : type.class_name);

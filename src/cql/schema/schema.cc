@@ -194,8 +194,20 @@ std::string tombstone_setting(const Table& table) {
                                          : " with a delay of " + std::to_string(table.propagation_delay) + " s");
 }
 
+std::string type_problem(const DataType& udt) {
+    const auto field = std::ranges::find_if(udt.elements, [](const TypePtr& type) { return is_unreadable(*type); });
+    if (field == udt.elements.end()) return {};
+    return "Penumbra cannot read the field " + udt.field_names[static_cast<std::size_t>(field - udt.elements.begin())] +
+           " of the type " + quote_identifier(udt.keyspace) + "." + quote_identifier(udt.name) +
+           ". Drop the type, or create it on the other cluster by hand";
+}
+
 std::string mask_problem(const Table& table) {
     if (table.masked.empty()) return {};
+    if (!table.rights_error.empty()) {
+        return table.cql_name() + " has masked columns, and the permissions of the user " + table.masked_for +
+               " cannot be listed: " + table.rights_error;
+    }
     std::string names;
     for (const auto& name : table.masked) names += (names.empty() ? "" : ", ") + name;
     return table.cql_name() + " shows the user " + table.masked_for + " masked values of " + names +

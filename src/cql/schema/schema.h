@@ -68,6 +68,10 @@ struct Table {
     /// name.
     std::vector<std::string> masked;
     std::string masked_for;
+    std::string rights_error;  ///< why the rights of `masked_for` are unknown; every mask then counts as `masked`
+    /// Empty, or a message that says what Penumbra cannot read of this definition, and what to do. The other members
+    /// may then be incomplete, so the table's rows must stay on one cluster.
+    std::string unreadable;
     std::vector<Index> indexes;
     Uuid id;  ///< of this very table: one that is made again under its name has another
     /// When columns of these names were dropped, as the server counts: older values of theirs are gone for good.
@@ -164,6 +168,9 @@ bool is_system_keyspace(std::string_view keyspace);
 
 /// What decides Table::tombstone_life(), such as "gc_grace_seconds = 0".
 std::string tombstone_setting(const Table& table);
+
+/// Empty unless the user type has a field of an unreadable_type().
+std::string type_problem(const DataType& udt);
 
 /// What to do about Table::masked; empty: nothing.
 std::string mask_problem(const Table& table);

@@ -288,6 +288,20 @@ TypePtr custom_of(std::string class_name) {
     return type;
 }
 
+constexpr std::string_view kUnreadableClass = "unreadable type";
+
+TypePtr unreadable_type(std::string encoded) {
+    auto type = std::make_shared<DataType>();
+    type->class_name = kUnreadableClass;
+    type->encoded = std::move(encoded);
+    return type;
+}
+
+bool is_unreadable(const DataType& type) {
+    return type.class_name == kUnreadableClass ||
+           std::ranges::any_of(type.elements, [](const TypePtr& element) { return is_unreadable(*element); });
+}
+
 TypePtr udt_of(std::string keyspace, std::string name, std::vector<UdtField> fields, Frozen frozen) {
     auto type = std::make_shared<DataType>();
     type->kind = TypeKind::udt;
@@ -312,7 +326,7 @@ TypePtr freeze(const TypePtr& type) {
 bool same_type(const DataType& a, const DataType& b) {
     if (&a == &b) return true;
     if (a.kind != b.kind || a.elements.size() != b.elements.size()) return false;
-    if (a.kind == TypeKind::custom) return a.class_name == b.class_name;
+    if (a.kind == TypeKind::custom) return a.class_name == b.class_name && a.encoded == b.encoded;
     if (a.kind == TypeKind::vector && a.dimension != b.dimension) return false;
     if (a.kind == TypeKind::udt && (a.keyspace != b.keyspace || a.name != b.name || a.field_names != b.field_names))
         return false;

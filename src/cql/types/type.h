@@ -73,6 +73,8 @@ struct DataType {
     /// The Java class, where the type is or was sent as one. Set for kind custom, and for others that a server sent as
     /// a class name (duration in v4, every vector), so that they are written again as they came.
     std::string class_name;
+    /// Only of unreadable_type(): its bytes in the frame that it came from, to be written again.
+    std::string encoded;
 
     bool is_collection() const { return kind == TypeKind::list || kind == TypeKind::set || kind == TypeKind::map; }
     bool has_elements() const { return !elements.empty() || kind == TypeKind::tuple || kind == TypeKind::udt; }
@@ -96,6 +98,10 @@ TypePtr map_of(TypePtr key, TypePtr value, Frozen frozen = Frozen::no);
 TypePtr tuple_of(std::vector<TypePtr> elements);
 TypePtr vector_of(TypePtr element, std::uint32_t dimension);
 TypePtr custom_of(std::string class_name);
+/// A custom type that stands in for one that is unknown, or nested deeper than kMaxTypeDepth. No server accepts it.
+TypePtr unreadable_type(std::string encoded = {});
+/// Whether the type is or contains an unreadable_type().
+bool is_unreadable(const DataType& type);
 struct UdtField {
     std::string name;
     TypePtr type;

@@ -163,6 +163,7 @@ void add_part(const Statement& statement, const ValueFinder& finder, std::string
     plan.unknown_table |= part.is_unknown;
     if (table != nullptr) {
         plan.is_counter |= table->is_counter;
+        plan.writes_unreadable_table |= plan.kind != Plan::Kind::read && !table->unreadable.empty();
         if (part.routes->depends_on_tenant()) {
             part.tenant = finder.column(statement, *part.routes->tenant_column());
             if (!part.tenant) part.tenant_list = finder.in_list(statement, *part.routes->tenant_column());
@@ -310,7 +311,8 @@ PlanPtr make_plan(const cql::Statement& statement, std::string_view keyspace, ro
     plan->login_limit = login_limit_of(statement, keyspace, plan->router->ownership().get());
     plan->lists_objects = statement.kind == StatementKind::describe || listed_object_of(statement, keyspace);
     plan->needs_screening = plan->reads_borrowed_schema || plan->is_transaction || plan->has_json_statics ||
-                            plan->estimated || plan->login_limit || plan->lists_objects || may_be_closed(*plan) ||
+                            plan->writes_unreadable_table || plan->estimated || plan->login_limit ||
+                            plan->lists_objects || may_be_closed(*plan) ||
                             (plan->is_counter && plan->kind == Plan::Kind::write);  // see CatchUpMode
     if (plan->kind == Plan::Kind::write) {
         if (statement.kind == StatementKind::batch) add_timestamp(statement, finder, *plan);

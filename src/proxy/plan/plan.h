@@ -163,6 +163,7 @@ struct Plan {
     /// Cassandra's BEGIN TRANSACTION. Its parts have only a table and its routes.
     bool is_transaction = false;
     bool has_json_statics = false;                    ///< in one of its parts
+    bool writes_unreadable_table = false;             ///< see cql::Table::unreadable
     std::shared_ptr<const EstimatedTable> estimated;  ///< null for most
     std::shared_ptr<const LoginLimit> login_limit;    ///< null for most
     /// A DESCRIBE or a SELECT whose rows may name objects that Penumbra does not own: see schema_read().

@@ -65,6 +65,11 @@ std::string_view unsafe_write_refusal(const ClientRequest& request, const routin
                 "itself. The statement was not executed";
         }
         for (const auto& part : piece.plan->parts) {
+            // No resync could bring such a write to the shadow.
+            const auto* table = piece.plan->writes_unreadable_table ? piece.plan->table_of(part) : nullptr;
+            if (table != nullptr && !table->unreadable.empty() &&
+                std::ranges::any_of(routes_of(part, piece.values), routing::is_shadowed, &routing::Route::phase))
+                why = table->unreadable;
             if (!loses_statics || !writes_json_statics(part, piece.values) || !has_row_on_target(part, piece.values))
                 continue;
             why =

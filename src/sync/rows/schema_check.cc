@@ -78,6 +78,22 @@ std::string renamed(const cql::Schema& from, const cql::Schema& to, const cql::T
     return {};
 }
 
+/// Returns whether Penumbra cannot read the table on one of the clusters. No comparison is valid then.
+bool add_unreadable(const cql::Table& table, const cql::Table* twin, std::vector<std::string>& problems) {
+    const auto& problem = table.unreadable.empty() && twin != nullptr ? twin->unreadable : table.unreadable;
+    if (!problem.empty()) problems.push_back(problem);
+    return !problem.empty();
+}
+
+/// `schema copy` cannot create a type that Penumbra cannot read.
+void check_types(const cql::Schema& from, const cql::Schema& to, const std::string& keyspace,
+                 std::vector<std::string>& problems) {
+    for (const auto& type : from.udts(keyspace)) {
+        if (to.udt(keyspace, type->name)) continue;
+        if (auto problem = cql::type_problem(*type); !problem.empty()) problems.push_back(std::move(problem));
+    }
+}
+
 /// What is derived from the tables is read by the applications as they are.
 void check_views(const cql::Schema& from, const cql::Schema& to, const cql::Table& base,
                  std::vector<std::string>& problems) {
@@ -85,6 +101,7 @@ void check_views(const cql::Schema& from, const cql::Schema& to, const cql::Tabl
         if (!view->is_view || view->keyspace != base.keyspace || view->base != base.name) continue;
         if (from.is_servers_own(*view)) continue;
         const auto* twin = to.table(view->keyspace, view->name);
+        if (add_unreadable(*view, twin, problems)) continue;
         if (twin == nullptr) {
             problems.push_back(fmt::format("materialized view {} is missing", view->cql_name()));
             continue;
@@ -107,6 +124,7 @@ void check_functions(const cql::Schema& from, const cql::Schema& to, const std::
 void check_table(const cql::Schema& from, const cql::Schema& to, const cql::Table& table, Derived derived,
                  std::vector<std::string>& problems) {
     const auto* twin = to.table(table.keyspace, table.name);
+    if (add_unreadable(table, twin, problems)) return;
     auto wanted = derived == Derived::required ? std::nullopt : std::optional(table);
     if (wanted) wanted->indexes.clear();
     for (auto& problem : cql::differences(wanted ? *wanted : table, twin)) problems.push_back(std::move(problem));
@@ -143,6 +161,7 @@ std::vector<SchemaProblem> schema_problems(const cql::Schema& from, const cql::S
             if (!is_first) texts.front().clear();
         } else if (to.has_keyspace(keyspace)) {
             check_table(from, to, *table, derived, texts);
+            if (is_first) check_types(from, to, keyspace, texts);
             if (is_first) check_functions(from, to, keyspace, texts);
         } else {
             texts.push_back(is_first ? fmt::format("keyspace {} is missing{}", keyspace, renamed(from, to, *table))

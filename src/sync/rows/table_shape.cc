@@ -77,6 +77,7 @@ std::optional<std::int64_t> RowImage::newest() const {
 
 Result<ShapePtr> TableShape::make(const cql::Table& table, const cql::Table& other, const routing::Scope& scope,
                                   const routing::TenantColumns& tenant_column, const cql::Table* base) {
+    if (!table.unreadable.empty()) return fail(Errc::conflict, table.unreadable);
     for (const auto* one : {&table, &other}) {
         if (auto problem = cql::mask_problem(*one); !problem.empty()) return fail(Errc::conflict, std::move(problem));
     }

@@ -326,11 +326,26 @@ TEST(Type, TravelsAsItIsAndAsCassandraSendsIt) {
                   ->class_name,
               "");
     EXPECT_EQ(as_cassandra_sends(scalar(TypeKind::date), ProtocolVersion::v4), scalar(TypeKind::date));
+}
+
+TEST(WireTypes, ATypeOfAnyDepthIsReadAndWrittenAgain) {
     Bytes deep;
     Writer out(deep);
     for (int i = 0; i < 10'000; ++i) out.u16(0x20);
+    Reader cut_short(deep);
+    EXPECT_FALSE(read_type(cut_short));
+
+    write_type(out, *udt_of("ks", "pair",
+                            {{"a", map_of(scalar(TypeKind::int_), custom_of("x.Y"))},
+                             {"b", tuple_of({scalar(TypeKind::text), scalar(TypeKind::int_)})}}));
     Reader in(deep);
-    EXPECT_EQ(read_type(in).error().what, "types are nested too deeply");
+    const auto type = read_type(in).value();
+    EXPECT_TRUE(in.done());
+    EXPECT_TRUE(is_unreadable(*type));
+    Bytes again;
+    Writer writer(again);
+    write_type(writer, *type);
+    EXPECT_EQ(again, deep);
 }
 
 TEST(Rows, OfOurOwnAreReadBack) {
