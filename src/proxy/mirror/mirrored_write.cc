@@ -82,6 +82,8 @@ bool MirroredWrite::run() {
     } else if (may_expire_apart()) [[unlikely]] {
         if (pending_.append_follow_ups(outcome())) return false;
     }
+    if (primary_.open_attempts() || shadow_.leg().open_attempts()) [[unlikely]]
+        pending_.follow_open_attempts(outcome());
     if (request_.traits.inserts_key_only && primary_.is_ok() && !shadow_.was_without_effect() && !pending_.are_ranges())
         report_inserted_rows(shard_, request_);
     if (is_on_both() && !shadow_.compares_lists()) {

@@ -374,6 +374,36 @@ bool PendingEntries::append_follow_ups(const WriteOutcome& outcome) {
     return true;
 }
 
+void PendingEntries::follow_open_attempts(const WriteOutcome& outcome) {
+    if (progress_.follow_ups_in_flight || !request_.any_plan(&Plan::may_expire) ||
+        !names_partitions(request_, shard_.scratch()))
+        return;
+    std::vector<std::pair<routing::ScopeId, Bytes>> resyncs;
+    JournalEntries builder(request_, outcome, Shard::here().clock(), shard_.scratch());
+    for (const auto& entry : builder.resyncs()) {
+        Bytes payload;
+        footprint_of(request_, outcome).append_to(payload);
+        Writer(payload).raw(builder.payload(entry));
+        for (const auto scope : pending_scopes(request_)) {
+            if (entry.is_for(scope)) resyncs.emplace_back(scope, payload);
+        }
+    }
+    // The FollowUps outlive the shard.
+    auto append_if_open = [follow_ups = shard_.context().follow_ups, payloads = std::move(resyncs),
+                           primary = outcome.primary, of_shadow = outcome.shadow.open_attempts] {
+        const auto is_open = [](const OpenAttempts& attempts) { return attempts && *attempts > 0; };
+        if (!is_open(primary.open_attempts) && !is_open(of_shadow)) return;
+        const auto shadow = routing::other(primary.side);
+        for (const auto& [scope, payload] : payloads) {
+            auto terms = follow_ups->expiry_terms(shadow, scope);
+            if (!terms) continue;
+            terms->is_confirmed = primary.outcome == LegOutcome::ok;
+            follow_ups->append(shadow, scope, *terms, BytesView(payload), {});
+        }
+    };
+    Shard::here().call_at(outcome.primary.sent_at + sync::FollowUps::kPromptWrite, std::move(append_if_open));
+}
+
 void PendingEntries::reset() {
     progress_ = {};
     entries_.clear();

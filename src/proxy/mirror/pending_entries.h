@@ -62,6 +62,9 @@ class PendingEntries {
     /// Appends a follow-up for each row, once. Returns true until the journal has responded, and the listener is called
     /// then.
     bool append_follow_ups(const WriteOutcome& outcome);
+    /// A node counts a TTL from the moment at which it executes the write, and the later expiry wins. So the rows get a
+    /// follow-up if an attempt is still open after FollowUps::kPromptWrite. The request does not wait for that.
+    void follow_open_attempts(const WriteOutcome& outcome);
 
     void reset();
 

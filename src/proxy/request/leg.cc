@@ -37,6 +37,7 @@ void Leg::adopt(const LegResult& result) {
     state_.outcome = result.outcome;
     state_.ended_there = result.ended_there;
     state_.acceptance = result.acceptance;
+    state_.open_attempts = result.open_attempts;
     if (result.sent_at != SteadyTime()) sent_at_ = result.sent_at;
 }
 
@@ -164,8 +165,14 @@ void Leg::turn_to_other() {
 
 void Leg::drop_other() {
     if (!has_other_in_flight()) return;
-    if (request_.is_write()) shard_.speculation().abandoned.adopt(side_, *state_.other);
+    if (request_.is_write()) shard_.speculation().abandoned.adopt(side_, *state_.other, count_open_attempt());
     state_.other->cancel();
+}
+
+const OpenAttempts& Leg::count_open_attempt() {
+    if (!state_.open_attempts) state_.open_attempts = std::make_shared<int>(0);
+    ++*state_.open_attempts;
+    return state_.open_attempts;
 }
 
 void Leg::OtherAttempt::on_reply(const cql::FrameView& frame) {
@@ -292,6 +299,7 @@ void Leg::on_failed(const Error& error, cluster::Applied applied) {
     if (has_others && request_.is_write()) {
         note_failure(how);
         shard_.context().abandoned_writes->lose(side_, node());
+        count_open_attempt();
         if (!has_other_in_flight() && repeat(cluster::Pool::First::gone)) return;
     }
     const bool is_lost_read = has_others && request_.is_read();

@@ -60,7 +60,10 @@ class Leg final : public cluster::Request {
 
     routing::Side side() const { return side_; }
     LegOutcome outcome() const { return state_.outcome; }
-    LegResult result() const { return {side_, state_.outcome, state_.ended_there, state_.acceptance, sent_at_}; }
+    LegResult result() const {
+        return {side_, state_.outcome, state_.ended_there, state_.acceptance, sent_at_, state_.open_attempts};
+    }
+    const OpenAttempts& open_attempts() const { return state_.open_attempts; }
     bool is_in_flight() const { return state_.outcome == LegOutcome::pending; }
     bool is_ok() const { return state_.outcome == LegOutcome::ok; }
     /// For a leg that has failed.
@@ -103,6 +106,7 @@ class Leg final : public cluster::Request {
         std::unique_ptr<OtherAttempt> other;  ///< it may have no attempt in flight
         PreparedPtr preparing;                ///< not null while a PREPARE is in flight
         PreparedPtr stale;
+        OpenAttempts open_attempts;
         const DirectEffect* effect = nullptr;
     };
 
@@ -121,6 +125,7 @@ class Leg final : public cluster::Request {
     bool has_other_in_flight() const { return state_.other && state_.other->is_pending(); }
     void turn_to_other();
     void drop_other();
+    const OpenAttempts& count_open_attempt();
     void on_error(const cql::FrameView& frame);
     void on_prepared(const cql::FrameView& frame);
     void on_prepare_error(const PreparedPtr& statement, const cql::FrameView& frame);

@@ -11,6 +11,9 @@
 
 namespace penumbra::proxy {
 
+/// Counts the attempts of a write that a node may still apply, although another attempt has ended it. One shard.
+using OpenAttempts = std::shared_ptr<int>;
+
 /// The outcome of a request on one cluster.
 struct LegResult {
     routing::Side side = routing::Side::source;
@@ -18,6 +21,7 @@ struct LegResult {
     bool ended_there = false;  ///< the outcome is unknown, but the cluster has stopped working on it
     std::optional<sync::Acceptance> acceptance = {};  ///< set with a primary's success
     SteadyTime sent_at = {};
+    OpenAttempts open_attempts = nullptr;  ///< null if there never was one
 };
 
 /// One part of a split request, which an Exchange runs with the client's login. The split request holds the gates and

@@ -68,13 +68,15 @@ Task<bool> await_abandoned_writes(const ProxyContext* context, routing::Side sid
     co_return co_await context->await_abandoned_writes(side);
 }
 
-void AbandonedCopies::adopt(routing::Side side, cluster::Request& write) {
+void AbandonedCopies::adopt(routing::Side side, cluster::Request& write, std::shared_ptr<int> open) {
     auto& copy = copies_.emplace_front(*this, side);
+    copy.open = std::move(open);
     copy.place = copies_.begin();
     copy.swap_attempts(write);
 }
 
 void AbandonedCopies::Copy::on_reply(const cql::FrameView& /*frame*/) {
+    if (open) --*open;
     owner_.copies_.erase(place);
 }
 

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <list>
 #include <map>
+#include <memory>
 #include <mutex>
 #include <set>
 
@@ -19,8 +20,8 @@ struct ProxyContext;
 /// The unanswered copies of writes that were sent to two nodes, on all shards.
 ///
 /// The cluster has the same mutation at the same timestamp already, and every later deletion, repair or cleanup leaves
-/// a newer cell or a tombstone. So a late copy changes nothing, unless it meets a TRUNCATE or another schema. Those
-/// wait here. Any thread.
+/// a newer cell or a tombstone. So a late copy changes only an expiry, unless it meets a TRUNCATE or another schema.
+/// Those wait here. Any thread.
 class AbandonedWrites {
   public:
     /// Returns the id for close().
@@ -54,8 +55,8 @@ Task<bool> await_abandoned_writes(const ProxyContext* context, routing::Side sid
 class AbandonedCopies {
   public:
     explicit AbandonedCopies(AbandonedWrites& all) : all_(all) {}
-    /// Takes over the attempt that `write` has in flight.
-    void adopt(routing::Side side, cluster::Request& write);
+    /// Takes over the attempt that `write` has in flight. Its response decrements `open`, if that is set.
+    void adopt(routing::Side side, cluster::Request& write, std::shared_ptr<int> open = nullptr);
 
   private:
     class Copy final : public cluster::Request {
@@ -64,6 +65,7 @@ class AbandonedCopies {
         ~Copy() override { owner_.all_.close(side_, id_); }
 
         std::list<Copy>::iterator place;
+        std::shared_ptr<int> open;
 
       private:
         void write_to(Bytes& /*out*/, std::int16_t /*stream*/) override {}
