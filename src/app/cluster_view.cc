@@ -155,6 +155,7 @@ control::ClusterStatus LiveClusterView::status() const {
     const auto used = cluster_.pool().nodes_up();
     status.nodes_up = cluster_.is_connected() ? std::max<std::uint64_t>(used, 1) : used;
     if (!cluster_.has_responding_node()) status.nodes_up = 0;
+    status.logins = cluster_.options().pool.link->logins();
     if (const auto& stranger = cluster_.stranger();
         stranger && !is_up() && !known_.is_of(routing::other(side_), *stranger)) {
         for (const auto& node : stranger->nodes) status.replacement.push_back(to_string(node.host_id));

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "cluster/schema_rows.h"
+#include "cql/protocol/error_message.h"
 
 namespace penumbra::cluster {
 
@@ -278,11 +279,13 @@ void Cluster::on_node(const Endpoint& node, bool is_up) {
     if (is_up) return tell_pools([node](Pool& pool) { pool.node_is(node, true); });
     const Error silent(Errc::closed, fmt::format("{} does not respond", to_string(node)));
     tell_pools([this, node, silent](Pool& pool) {
-        pool.disconnect(node, silent);
+        pool.suspend(node, silent);
         changed().notify();
     });
     const auto known = topology();
-    if (connected_ && connection_.get() && known->nodes.front().endpoint == node) connection_.get()->close(silent);
+    if (auto* control = connection_.get();
+        control && (connected_ ? known->nodes.front().endpoint : control->node()) == node)
+        control->close(silent);
 }
 
 void Cluster::tell_pools(std::function<void(Pool&)> what) {
@@ -295,12 +298,17 @@ void Cluster::tell_pools(std::function<void(Pool&)> what) {
 }
 
 Task<Status> Cluster::connect_and_load() {
-    auto connected = co_await dialer_.connect_to_any(topology());
-    if (!connected) co_return fail(connected.error().in(fmt::format("cannot use the {} cluster", name())));
-    connection_.adopt(std::move(connected).value(), *this);
+    if (!connection_.is_open()) {
+        connection_.drop();
+        auto connected = co_await dialer_.connect_to_any(topology());
+        if (!connected) co_return fail(connected.error().in(fmt::format("cannot use the {} cluster", name())));
+        connection_.adopt(std::move(connected).value(), *this);
+    }
     const auto loaded = co_await load_all();
     if (!loaded) {
-        connection_.drop();
+        // A slow node is asked again on the same connection, because a new one would cost it a login.
+        if (loaded.error().code != Errc::timeout && !cql::has_code(loaded.error(), cql::ErrorCode::overloaded))
+            connection_.drop();
         co_return fail(loaded.error().in(fmt::format("cannot use the {} cluster", name())));
     }
     tell_pools([](Pool& pool) { pool.forget_what_was_said(); });

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "cluster/table_route.h"
+#include "cql/protocol/error_message.h"
 #include "cql/protocol/requests.h"
 
 namespace penumbra::cluster {
@@ -18,15 +19,6 @@ constexpr std::size_t kLargeRequest = 64 * 1024;
 constexpr std::size_t kKeptForRenaming = 2u << 20;
 /// On the narrowest link that is allowed for: 100 kB a second.
 constexpr Nanos kByteTime = Micros(10);
-
-Error unrequested(const Endpoint& peer, const cql::FrameView& frame) {
-    if (frame.header.stream == 0 && frame.header.opcode == cql::Opcode::error) {
-        if (const auto error = cql::decode_error(frame))
-            return {Errc::closed, fmt::format("{} ended the connection: {}", to_string(peer), error.value().message)};
-    }
-    return {Errc::malformed, fmt::format("{} responded on stream {}, which has no request in flight", to_string(peer),
-                                         frame.header.stream)};
-}
 }  // namespace
 
 Connection::Connection(std::unique_ptr<Stream> stream, ConnectionOptions options, Owner* owner)
@@ -83,6 +75,10 @@ void Connection::before_flush(Bytes& out, std::size_t from) {
 
 std::size_t Connection::on_data(MutableBytes data) {
     last_heard_ = Shard::here().now();
+    if (is_suspended_) [[unlikely]] {
+        is_suspended_ = false;
+        was_full_ = true;
+    }
     std::size_t at = 0;
     while (open_) {
         std::size_t dealt = 0;
@@ -98,6 +94,7 @@ std::size_t Connection::on_data(MutableBytes data) {
         if (arriving_.bytes() > 0) arriving_.clear();
         if (scan.verdict == cql::FrameVerdict::not_admitted) {
             if (!no_memory_for(scan)) return data.size();
+            if (ids_.knows_shed()) answer_shed_requests();
             continue;
         }
         if (scan.verdict != cql::FrameVerdict::complete) {
@@ -106,6 +103,8 @@ std::size_t Connection::on_data(MutableBytes data) {
             return data.size();
         }
         if (!(renamer_ ? take_renamed(scan.frame) : take_frame(scan.frame))) return data.size();
+        if (ids_.knows_shed()) [[unlikely]]
+            answer_shed_requests();
     }
     return open_ ? at : data.size();
 }
@@ -164,14 +163,12 @@ bool Connection::take_frame(const cql::FrameView& frame) {
         return open_;
     }
     const auto request = ids_.give_back(frame.header.stream);
-    if (!request) {
-        close(unrequested(peer(), frame));
-        return false;
-    }
+    if (!request) return take_unrequested(frame);
     if (!*request || *request != probe_.get()) {
         waiting_since_ = last_heard_;
-    } else if (owner_) {
-        owner_->on_stall(false);
+    } else {
+        if (options_.link) options_.link->note_answer(node_, last_heard_, last_heard_ - probed_at_);
+        if (owner_) owner_->on_stall(false);
     }
     if (*request) {
         (*request)->connection_ = nullptr;
@@ -179,6 +176,40 @@ bool Connection::take_frame(const cql::FrameView& frame) {
     }
     if (was_full_ && open_) tell_capacity();
     return open_;
+}
+
+bool Connection::take_unrequested(const cql::FrameView& frame) {
+    Error why(Errc::malformed, fmt::format("{} responded on stream {}, which has no request in flight",
+                                           to_string(peer()), frame.header.stream));
+    if (frame.header.stream == 0 && frame.header.opcode == cql::Opcode::error) {
+        const auto error = cql::decode_error(frame);
+        // Cassandra 4.1.6 to 4.1.11 and 5.0.0 to 5.0.8 send this in place of the response to a request that has waited
+        // too long in their queue (CASSANDRA-21508). They have not executed it.
+        if (error && error.value().code == cql::ErrorCode::overloaded && ids_.note_shed()) {
+            waiting_since_ = last_heard_;
+            return true;
+        }
+        if (error)
+            why = {Errc::closed, fmt::format("{} ended the connection: {}", to_string(peer()), error.value().message)};
+    }
+    close(why);
+    return false;
+}
+
+/// Each gets the response that a newer node would have sent.
+void Connection::answer_shed_requests() {
+    for (const auto id : ids_.take_shed()) {
+        if (!open_) return;
+        Bytes response;
+        cql::ResponseHead head;
+        head.version = options_.version;
+        head.stream = id;
+        cql::ErrorMessage error;
+        error.code = cql::ErrorCode::overloaded;
+        error.message = "Query timed out before it could start";
+        cql::encode_error(response, head, error);
+        if (const auto frame = cql::view_frame(response, cql::Direction::response)) take_frame(frame.value());
+    }
 }
 
 void Connection::give(Request& request, const cql::FrameView& frame) {
@@ -252,15 +283,19 @@ class AliveProbe final : public Request {
 void Connection::check_silence() {
     const auto now = Shard::here().now();
     const auto due = in_flight();
-    const auto gave_up = [&](std::string_view what, SteadyTime since) {
-        close({Errc::closed, fmt::format("{} {} for {} s, with {} requests in flight", to_string(peer()), what,
-                                         std::chrono::duration_cast<Seconds>(now - since).count(), due)});
+    const auto reason = [&](std::string_view what, SteadyTime since) {
+        return Error(Errc::closed, fmt::format("{} {} for {} s, with {} requests in flight", to_string(peer()), what,
+                                               std::chrono::duration_cast<Seconds>(now - since).count(), due));
     };
     // A slow answer is no silence: a schema change may take a minute, and to close would leave open whether it
     // happens. Whoever still answers OPTIONS is alive.
     if (probe_ && probe_->is_pending()) {
-        if (now - std::max(last_heard_, probed_at_) > options_.dead_after)
-            return gave_up("has not responded to requests or heartbeats", last_heard_);
+        if (const auto silence = now - std::max(last_heard_, probed_at_); silence > options_.dead_after) {
+            const auto why = reason("has not responded to requests or heartbeats", last_heard_);
+            const bool may_pause = owner_ != nullptr && silence < options_.longest_pause;
+            if (stream_->is_retransmitting() || (!may_pause && !is_node_slow())) return close(why);
+            if (may_pause) suspend(why);
+        }
         if (owner_ && is_silent()) owner_->on_silent(*this);
         if (!open_) return;
     } else if (now - std::max(last_heard_, due > 0 ? waiting_since_ : last_heard_) >
@@ -268,8 +303,8 @@ void Connection::check_silence() {
         send_probe(now);
     }
     // Alive, but what it was asked is lost to it, and the ids with that: they would run out, and nobody would know why.
-    if (ids_.orphans() > options_.max_in_flight / 2 && now - waiting_since_ > options_.dead_after)
-        return gave_up("has responded only to heartbeats", waiting_since_);
+    if (ids_.orphans() > options_.max_in_flight / 2 && last_heard_ - waiting_since_ > options_.dead_after)
+        return close(reason("has responded only to heartbeats", waiting_since_));
     check_silence_soon();
 }
 
@@ -280,7 +315,26 @@ void Connection::check_silence_soon() {
 
 bool Connection::is_silent() const {
     return probe_ && probe_->is_pending() &&
-           Shard::here().now() - std::max({last_heard_, probed_at_, sending_until_}) >= options_.suspect_after;
+           Shard::here().now() - std::max({last_heard_, probed_at_, sending_until_}) >= options_.suspect_after &&
+           !is_node_slow();
+}
+
+bool Connection::is_node_slow() const {
+    return options_.link && options_.link->is_slow(node_, Shard::here().now());
+}
+
+void Connection::suspend(const Error& why) {
+    const auto now = Shard::here().now();
+    if (!open_ || is_suspended_ || now - last_heard_ < options_.suspect_after) return;
+    if (stream_->is_retransmitting()) return close(why);
+    is_suspended_ = true;
+    if (!probe_ || !probe_->is_pending()) send_probe(now);
+    if (owner_) owner_->on_suspended(why);
+    ids_.orphan_all(probe_.get(), [&why](Request& request) {
+        request.connection_ = nullptr;
+        request.learns_ = nullptr;
+        request.on_failed(why, Applied::unknown);
+    });
 }
 
 bool Connection::check_stall(Nanos patience) {

@@ -42,9 +42,12 @@ struct ConnectionOptions {
     /// Half of it in silence with answers due, and OPTIONS is sent; all of it in silence after that, and the connection
     /// is given up. So a dead peer costs at most twice this, and a peer that is only slow costs nothing.
     Nanos dead_after = std::chrono::seconds(15);
+    /// If set, the connection is first suspended, and is given up after this much silence: see Connection::suspend().
+    Nanos longest_pause{0};
     /// The same steps in less time, for Owner::on_silent(): OPTIONS after this long, and the call after as long again.
     Nanos suspect_after = std::chrono::seconds(1);
     std::shared_ptr<WireMeter> meter = nullptr;
+    std::shared_ptr<Link> link = nullptr;  ///< counts the logins, and knows which nodes are slow
     std::uint16_t source_port = 0;    ///< ours; 0: any. A ScyllaDB node's shard-aware port takes the shard from it.
     TopologyPtr member_of = nullptr;  ///< the peer must be a node of this cluster; null: any
     /// Dialled in place of the node's own address. With `member_of`, it must lead to that node unless it is balanced.
@@ -75,6 +78,8 @@ class Connection final : Stream::Handler, cql::WireReader::Admission {
         virtual void on_tablet(TableRoute&, const TabletHint&) {}
         /// Repeated while is_silent(). The node may be paused, or a firewall may have forgotten this connection.
         virtual void on_silent(Connection&) {}
+        /// Before suspend() fails the requests.
+        virtual void on_suspended(const Error& /*why*/) {}
         /// True when check_stall() finds a stall, and false when the node answers an OPTIONS.
         virtual void on_stall(bool /*is_stalled*/) {}
 
@@ -87,6 +92,11 @@ class Connection final : Stream::Handler, cql::WireReader::Admission {
                                                           Deadline by);
     /// Only up to the answer to STARTUP: authenticator() says whether the node wants to know who we are.
     static Task<Result<std::unique_ptr<Connection>>> greet(Endpoint to, ConnectionOptions options, Deadline by);
+    /// After greet(): enter(), which ConnectionOptions::stop ends.
+    static Task<Result<std::unique_ptr<Connection>>> finish_opening(std::unique_ptr<Connection> greeted, Deadline by);
+    /// After greet(): waits for the response to an OPTIONS, without a login. From 4.0 on, Cassandra greets on its
+    /// network thread, however long its queue of requests is. This OPTIONS waits in that queue.
+    static Task<Result<std::unique_ptr<Connection>>> pass_queue(std::unique_ptr<Connection> greeted, Deadline by);
     Connection(std::unique_ptr<Stream> stream, ConnectionOptions options, Owner* owner);
     ~Connection();
 
@@ -104,10 +114,17 @@ class Connection final : Stream::Handler, cql::WireReader::Admission {
 
     /// Sends now (it leaves at the end of the turn), or says false when no stream id is free or it is closed.
     bool send(Request& request);
-    bool can_send() const { return open_ && in_flight() < options_.max_in_flight && !is_congested(); }
+    bool can_send() const { return open_ && !is_suspended_ && in_flight() < options_.max_in_flight && !is_congested(); }
     bool is_open() const { return open_; }
-    /// An OPTIONS is overdue, and nothing else has arrived.
+    /// An OPTIONS is overdue, nothing else has arrived, and the node is not known to be slow.
     bool is_silent() const;
+    /// For a node that does not respond. The requests in flight fail, and no new one is sent until something arrives.
+    /// The socket stays, because a new one would cost the node a login. It closes if the network does not deliver.
+    /// A connection that has heard from the node within `suspect_after` goes on.
+    void suspend(const Error& why);
+    bool is_suspended() const { return is_suspended_; }
+    /// When the pending OPTIONS was sent.
+    SteadyTime probed_at() const { return probed_at_; }
     /// Tells a stalled node from a slow statement. After `patience` in silence it sends OPTIONS. It returns true if the
     /// silence has lasted as long again.
     bool check_stall(Nanos patience);
@@ -150,6 +167,11 @@ class Connection final : Stream::Handler, cql::WireReader::Admission {
     void before_flush(Bytes& out, std::size_t from) override;
     bool take_frame(const cql::FrameView& frame);
     bool take_renamed(const cql::FrameView& frame);
+    bool take_unrequested(const cql::FrameView& frame);
+    void answer_shed_requests();
+    /// As query(), but it asks again while the node is overloaded. A failed handshake would waste its login.
+    Task<Result<Bytes>> query_after_login(std::string_view text, Deadline by);
+    bool is_node_slow() const;
     void give(Request& request, const cql::FrameView& frame);
     Task<Status> start_up(Deadline by);
     Task<Status> log_in(Deadline by);
@@ -169,6 +191,8 @@ class Connection final : Stream::Handler, cql::WireReader::Admission {
     StreamIds ids_;
     bool open_ = true;
     bool was_full_ = false;
+    bool is_suspended_ = false;
+    bool has_sent_login_ = false;
     bool tablets_ = false;  ///< replies may carry tablets-routing-v1
     Supported supported_;
     std::optional<std::string> authenticator_;

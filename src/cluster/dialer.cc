@@ -69,10 +69,22 @@ struct Dialer::Race {
     std::vector<std::string> failures;  ///< one each, as they came
     std::optional<Error> lasting;
     TopologyPtr member_of;
+    SteadyTime next_login_at;  ///< one node at a time checks the password, unless it takes this long
+    Notifier login_ended;
 };
 
 Task<void> Dialer::race(Dialer* self, std::shared_ptr<Race> race, Node to) {
-    auto opened = co_await self->open(to, race->member_of);
+    constexpr Nanos kLoginTurn = Seconds(3);
+    auto opened = co_await self->greet(to, race->member_of);
+    const bool logs_in = opened && opened.value()->authenticator();
+    const auto is_wanted = [&] { return !race->decided && !self->stop_.requested(); };
+    while (logs_in && is_wanted() && Shard::here().clock().now() < race->next_login_at)
+        co_await race->login_ended.wait(race->login_ended.version(), Deadline{race->next_login_at}, &self->stop_);
+    if (opened && is_wanted()) {
+        if (logs_in) race->next_login_at = Shard::here().clock().now() + kLoginTurn;
+        opened = co_await self->enter(std::move(opened).value());
+        if (!opened) race->next_login_at = {};
+    }
     --race->left;
     if (opened && !race->decided && !self->stop_.requested()) {
         race->decided = true;
@@ -86,10 +98,21 @@ Task<void> Dialer::race(Dialer* self, std::shared_ptr<Race> race, Node to) {
         race->failures.push_back(why.what.find(text) == std::string::npos ? fmt::format("{}: {}", text, why.what)
                                                                           : why.what);
     }
+    race->login_ended.notify();
     if (race->decided || race->left == 0) race->over.set(Unit{});
 }
 
-Task<Result<std::unique_ptr<Connection>>> Dialer::open(Node to, TopologyPtr member_of) {
+Task<Result<std::unique_ptr<Connection>>> Dialer::open(Node to) {
+    AWAIT_VALUE(auto greeted, greet(std::move(to), nullptr));
+    co_return co_await enter(std::move(greeted));
+}
+
+Task<Result<std::unique_ptr<Connection>>> Dialer::enter(std::unique_ptr<Connection> greeted) {
+    const auto patience = greeted->authenticator() ? options_.pool.login_timeout : options_.pool.connect_timeout;
+    return Connection::finish_opening(std::move(greeted), Deadline::in(Shard::here().clock(), patience));
+}
+
+Task<Result<std::unique_ptr<Connection>>> Dialer::greet(Node to, TopologyPtr member_of) {
     // Every server we meet speaks v4; what else it speaks it says in its SUPPORTED.
     ConnectionOptions options;
     options.stop = &stop_;
@@ -100,16 +123,17 @@ Task<Result<std::unique_ptr<Connection>>> Dialer::open(Node to, TopologyPtr memb
     options.has_certificate = options_.pool.has_certificate;
     options.keyspace_map = options_.pool.keyspace_map;
     options.mark = options_.pool.mark;
+    options.link = options_.pool.link;
     if (options_.probe_interval > Nanos(0)) options.heartbeat = Link::kFarHeartbeat;  // it must not miss events
     if (!options_.pool.credentials.empty()) options.login = plain_login(options_.pool.credentials);
     const auto by = Deadline::in(Shard::here().clock(), options_.pool.connect_timeout);
-    auto opened = co_await Connection::open(to.endpoint, options, nullptr, by);
+    auto opened = co_await Connection::greet(to.endpoint, options, by);
     const auto refuses_version = [](const auto& result) {
         return !result && cql::has_code(result.error(), cql::ErrorCode::protocol_error);
     };
     if (!refuses_version(opened)) co_return opened;
     options.version = cql::ProtocolVersion::v5;
-    auto newer = co_await Connection::open(to.endpoint, options, nullptr, by);
+    auto newer = co_await Connection::greet(to.endpoint, options, by);
     if (!refuses_version(newer)) co_return newer;
     co_return fail(Errc::conflict,
                    fmt::format("{} supports neither protocol v4 nor v5 ({}). Penumbra requires Cassandra 3.0 or later: "

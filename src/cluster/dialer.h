@@ -23,14 +23,16 @@ class Dialer {
 
     /// Tries the contact points and the `known` nodes. Without those, it then tries the nodes from before the restart.
     Task<Result<std::unique_ptr<Connection>>> connect_to_any(TopologyPtr known);
-    /// See ConnectionOptions::member_of.
-    Task<Result<std::unique_ptr<Connection>>> open(Node to, TopologyPtr member_of = nullptr);
+    Task<Result<std::unique_ptr<Connection>>> open(Node to);
     /// See Link.
     Task<void> measure_round_trip(Node node, cql::ProtocolVersion version);
 
   private:
     struct Race;
     static Task<void> race(Dialer* self, std::shared_ptr<Race> race, Node to);
+    /// See ConnectionOptions::member_of.
+    Task<Result<std::unique_ptr<Connection>>> greet(Node to, TopologyPtr member_of);
+    Task<Result<std::unique_ptr<Connection>>> enter(std::unique_ptr<Connection> greeted);
     Task<Result<std::vector<Node>>> contacts();
     Task<Result<std::unique_ptr<Connection>>> connect_to_one_of(std::vector<Node> nodes, TopologyPtr member_of);
 

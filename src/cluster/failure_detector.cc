@@ -26,6 +26,7 @@ class FailureDetector::Probe final : public Request {
     void on_reply(const cql::FrameView& /*frame*/) override {
         const auto now = Shard::here().clock().now();
         detector_.pool_->options().link->measured(now, now - written_at_);
+        detector_.pool_->options().link->note_answer(endpoint, now, now - written_at_);
         answered_at = now;
         is_steady = now - written_at_ < detector_.interval_;
         detector_.update(*this, true);
@@ -69,7 +70,7 @@ void FailureDetector::tick() {
         probes_.push_back(known != before.end() ? *known : std::make_shared<Probe>(*this, node.endpoint));
     }
     for (const auto& probe : probes_) probe->silent_intervals += probe->is_up ? 1 : 0;
-    // The connections of a silent node are closed only if another node can take its requests.
+    // The connections of a silent node are suspended only if another node can take its requests.
     const bool any_answers =
         std::ranges::any_of(probes_, [](const auto& one) { return one->is_up && one->silent_intervals <= 2; });
     for (const auto& probe : probes_) {

@@ -6,6 +6,7 @@
 #include "cluster/connection.h"
 #include "cluster/resolver.h"
 #include "cql/protocol/requests.h"
+#include "cql/protocol/response_peeks.h"
 #include "cql/types/type.h"
 
 // How a connection begins: OPTIONS, STARTUP, AUTH_RESPONSEs, USE (native_protocol_v5.spec 4.1 and 4.2).
@@ -39,6 +40,15 @@ Task<Result<std::unique_ptr<Stream>>> dial(Endpoint node, const ConnectionOption
         if (fd) co_return std::make_unique<Stream>(fd.value(), addresses[i], options->tls, names);
         if (i + 1 == addresses.size() || by.passed(Shard::here().now())) co_return fail(fd.error());
     }
+}
+
+/// Before the login, the response is an ERROR. That does as well.
+Task<Status> ask_options(Connection* connection, Deadline by) {
+    Bytes request;
+    cql::encode_options(request, {.version = connection->options().version});
+    const auto response = co_await connection->call(std::move(request), by);
+    if (!response) co_return fail(response.error());
+    co_return ok();
 }
 
 Task<void> run_step(Task<Status> step, Status* result, OneShot<Unit> ended) {
@@ -75,10 +85,19 @@ Task<Result<std::unique_ptr<Connection>>> Connection::greet(Endpoint to, Connect
 Task<Result<std::unique_ptr<Connection>>> Connection::open(Endpoint to, ConnectionOptions options, Owner* owner,
                                                            Deadline by) {
     AWAIT_VALUE(auto connection, greet(to, std::move(options), by));
-    auto entering = connection->enter(by);
-    auto ready = co_await until_stopped(std::move(connection), std::move(entering));
+    auto ready = co_await finish_opening(std::move(connection), by);
     if (ready) ready.value()->set_owner(owner);
     co_return ready;
+}
+
+Task<Result<std::unique_ptr<Connection>>> Connection::finish_opening(std::unique_ptr<Connection> greeted, Deadline by) {
+    auto entering = greeted->enter(by);
+    return until_stopped(std::move(greeted), std::move(entering));
+}
+
+Task<Result<std::unique_ptr<Connection>>> Connection::pass_queue(std::unique_ptr<Connection> greeted, Deadline by) {
+    auto asking = ask_options(greeted.get(), by);
+    return until_stopped(std::move(greeted), std::move(asking));
 }
 
 Task<Status> Connection::enter(Deadline by) {
@@ -188,13 +207,26 @@ Task<Status> Connection::log_in(Deadline by) {
 Task<Result<Bytes>> Connection::authenticate(Bytes token, Deadline by) {
     Bytes request;
     cql::encode_auth_response(request, {.version = options_.version}, cql::CellView(token));
+    if (options_.link && !std::exchange(has_sent_login_, true)) options_.link->count_login();
     co_return co_await call(std::move(request), by);
+}
+
+Task<Result<Bytes>> Connection::query_after_login(std::string_view text, Deadline by) {
+    constexpr Nanos kPause = Millis(500);
+    while (true) {
+        AWAIT_VALUE(auto answer, query(text, by));
+        CO_TRY(const auto frame, cql::view_frame(answer, cql::Direction::response));
+        const bool is_shed =
+            frame.header.opcode == cql::Opcode::error && cql::peek_error_code(frame) == cql::ErrorCode::overloaded;
+        if (!is_shed || !has_sent_login_ || by.passed(Shard::here().now() + kPause)) co_return answer;
+        co_await sleep(kPause, options_.stop);
+    }
 }
 
 Task<Status> Connection::use_keyspace(std::string keyspace, Deadline by) {
     if (keyspace.empty()) co_return ok();
     const auto text = "USE " + cql::quote_identifier(keyspace);
-    AWAIT_VALUE(const auto answer, query(text, by));
+    AWAIT_VALUE(const auto answer, query_after_login(text, by));
     CO_TRY(const auto frame, cql::view_frame(answer, cql::Direction::response));
     if (frame.header.opcode == cql::Opcode::error) co_return refused_by(frame);
     options_.keyspace = std::move(keyspace);
@@ -202,7 +234,7 @@ Task<Status> Connection::use_keyspace(std::string keyspace, Deadline by) {
 }
 
 Task<Result<cql::Uuid>> Connection::host_id(Deadline by) {
-    AWAIT_VALUE(const auto answer, query("SELECT host_id FROM system.local WHERE key='local'", by));
+    AWAIT_VALUE(const auto answer, query_after_login("SELECT host_id FROM system.local WHERE key='local'", by));
     CO_TRY(const auto rows, cql::Rows::from_response(answer));
     if (rows.empty()) co_return fail(Errc::unavailable, fmt::format("system.local of {} is empty", to_string(peer())));
     co_return rows[0].uuid("host_id");

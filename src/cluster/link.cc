@@ -29,6 +29,22 @@ void Link::measured(SteadyTime now, Nanos took) {
     round_trip_.store(took, std::memory_order_relaxed);
 }
 
+void Link::note_answer(const Endpoint& node, SteadyTime now, Nanos took) {
+    constexpr Nanos kLate = Millis(500);
+    constexpr Nanos kLongestMemory = Seconds(30);
+    if (took < round_trip() + kLate) return;
+    const std::lock_guard lock(mutex_);
+    std::erase_if(slow_until_, [now](const auto& one) { return one.second <= now; });
+    auto& until = slow_until_[node];
+    until = std::max(until, now + std::min(2 * took, kLongestMemory));
+}
+
+bool Link::is_slow(const Endpoint& node, SteadyTime now) const {
+    const std::lock_guard lock(mutex_);
+    const auto found = slow_until_.find(node);
+    return found != slow_until_.end() && now < found->second;
+}
+
 void WireRatio::count(std::size_t frames, std::size_t wire) {
     constexpr double kRemembered = 4 << 20;
     if (frames_ > kRemembered) {

@@ -4,8 +4,11 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <map>
+#include <mutex>
 
 #include "base/clock.h"
+#include "runtime/endpoint.h"
 #include "runtime/notifier.h"
 
 namespace penumbra::cluster {
@@ -35,6 +38,14 @@ class Link {
     /// True once a second while the probes are slower than the last greetings.
     bool take_greeting_turn(SteadyTime now);
 
+    /// A node that has answered an OPTIONS late counts as slow for twice that time. Any thread calls these two.
+    void note_answer(const Endpoint& node, SteadyTime now, Nanos took);
+    bool is_slow(const Endpoint& node, SteadyTime now) const;
+
+    /// The logins that this process has sent, whatever their outcome. Any thread counts.
+    std::uint64_t logins() const { return logins_; }
+    void count_login() { ++logins_; }
+
     /// How often a pool has lost its last connection to a node, or has reached such a node again. Any thread counts.
     std::uint64_t node_changes() const { return nodes_changed_.version(); }
     void count_node_change() { nodes_changed_.notify(); }
@@ -58,6 +69,9 @@ class Link {
     std::atomic<Nanos> round_trip_{Nanos(0)};
     std::atomic<bool> is_shut_out_{false};
     Notifier nodes_changed_;
+    std::atomic<std::uint64_t> logins_{0};
+    mutable std::mutex mutex_;  // guards the rest
+    std::map<Endpoint, SteadyTime> slow_until_;
 };
 
 /// The bytes on the wire for each byte of a frame, over the last few megabytes of one direction. One shard.

@@ -35,6 +35,13 @@ bool is_balanced(const Connection& connection) {
     return connection.options().route && connection.options().route->is_balanced;
 }
 
+std::vector<Connection*> pointers_to(const std::vector<std::unique_ptr<Connection>>& connections) {
+    std::vector<Connection*> pointers;
+    pointers.reserve(connections.size());
+    for (const auto& one : connections) pointers.push_back(one.get());
+    return pointers;
+}
+
 }  // namespace
 
 NodeGroup::NodeGroup(Pool& pool, Endpoint node, const GroupKey& key, bool is_narrow)
@@ -91,7 +98,7 @@ Status NodeGroup::submit(Request& request, const Place& place) {
         return fail(Errc::shutting_down, fmt::format("the {} connection pool is closed", pool_.options().cluster));
     if (connections_to_be() < wanted()) open_missing();
     if (send_now(request, place)) return ok();
-    if (connections_.empty() && opening_ == 0) {
+    if (connections_.empty() ? opening_ == 0 : !is_up()) {
         if (is_refusal(last_error_)) return fail(last_error_);
         return fail(Errc::unavailable,
                     fmt::format("{} node {} is down: {}", pool_.options().cluster, to_string(node_), last_error_.what));
@@ -151,6 +158,7 @@ void NodeGroup::start_opening(std::int32_t shard) {
 
 void NodeGroup::open_missing() {
     if (closed_ || closed_to_new_ || pool_.gate().is_closed() || Shard::here().now() < retry_at_) return;
+    if (!connections_.empty() && !is_up()) return;  // it is suspended
     if (sharding_ && is_up()) return open_shards();
     // Counted before: an attempt that fails at once (no route, no descriptor) must not be made again in the same
     // breath.
@@ -443,44 +451,31 @@ void NodeGroup::on_connection_lost(Connection& connection, const Error& why) {
 }
 
 void NodeGroup::on_silent(Connection&) {
-    if (closed_to_new_ || pool_.gate().is_closed() || std::exchange(is_replacing_, true)) return;
-    pool_.gate().spawn(replace_silent(this, alive_));
+    if (!closed_to_new_) pool_.check_silent(node_, key_.version);
+}
+
+void NodeGroup::on_suspended(const Error& why) {
+    last_error_ = why;
+    if (!is_up()) fail_waiting(why);
+}
+
+void NodeGroup::suspend(const Error& why) {
+    // Connections are destroyed at the end of the turn, so these pointers stay valid.
+    for (auto* one : pointers_to(connections_)) one->suspend(why);
+    if (!is_up()) fail_waiting(why);
+}
+
+void NodeGroup::close_silent(SteadyTime probed_before) {
+    const Error why(Errc::closed,
+                    fmt::format("the connection to {} was silent, and a new one works", to_string(node_)));
+    for (auto* one : pointers_to(connections_)) {
+        if (one->is_silent() && one->probed_at() < probed_before) one->close(why);
+    }
 }
 
 void NodeGroup::on_stall(bool is_stalled) {
     if (std::exchange(has_reported_stall_, is_stalled) && is_stalled) return;
     pool_.set_stalled(node_, is_stalled);
-}
-
-Task<void> NodeGroup::replace_silent(NodeGroup* group, std::shared_ptr<bool> alive) {
-    constexpr int kHandshakeRoundTrips = 8;
-    const auto& settings = group->pool_.options();
-    // A new connection may be lost as the old ones were, so the next attempt must not wait long.
-    const auto patience =
-        std::min<Nanos>(settings.connect_timeout, Seconds(2) + kHandshakeRoundTrips * settings.link->round_trip());
-    auto options = group->pool_.connection_options(group->key_, group->node_);
-    const auto by = Deadline::in(Shard::here().clock(), patience);
-    auto made = co_await attempt(group, alive, group->node_, options, by);
-    auto& opened = made.connection;
-    // After a pause, a node answers the old connections and the new one in any order.
-    if (opened && *alive) co_await sleep(options.suspect_after / 4);
-    if (*alive) group->is_replacing_ = false;
-    if (!opened) co_return;  // the failure detector and `dead_after` deal with a node that is down
-    std::vector<Connection*> silent;
-    if (*alive && opened.value()->node() == group->node_) {
-        for (const auto& one : group->connections_) {
-            if (one->is_silent()) silent.push_back(one.get());
-        }
-    }
-    if (silent.empty()) {
-        Shard::here().dispose(std::move(opened).value());
-        co_return;
-    }
-    const Error why(Errc::closed,
-                    fmt::format("the connection to {} was silent, and a new one works", to_string(group->node_)));
-    group->keep(std::move(opened).value(), -1);
-    // Connections are destroyed at the end of the turn, so these pointers stay valid.
-    for (auto* one : silent) one->close(why);
 }
 
 void NodeGroup::on_capacity(Connection&) {

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -53,13 +54,19 @@ class NodeGroup final : Connection::Owner {
     bool is_busy() const { return in_flight() > 0 || !waiting_.empty(); }
     std::size_t in_flight() const;
     std::size_t connections() const { return connections_.size(); }
-    bool is_up() const { return !connections_.empty(); }
+    bool is_up() const {
+        return std::ranges::any_of(connections_, [](const auto& one) { return !one->is_suspended(); });
+    }
     /// Not known to be down: worth trying.
-    bool is_hopeful() const { return is_up() || failures_ == 0; }
+    bool is_hopeful() const { return connections_.empty() ? failures_ == 0 : is_up(); }
     const Endpoint& node() const { return node_; }
     /// Of the last connection that failed or was lost.
     const Error& last_error() const { return last_error_; }
     void close(const Error& why);
+    /// The node does not respond: see Connection::suspend(). Requests that wait look for another node.
+    void suspend(const Error& why);
+    /// Closes the connections that are silent, and whose OPTIONS was sent before that time.
+    void close_silent(SteadyTime probed_before);
 
   private:
     void on_connection_lost(Connection& connection, const Error& why) override;
@@ -67,6 +74,7 @@ class NodeGroup final : Connection::Owner {
     void on_event(const cql::FrameView&) override {}
     void on_tablet(TableRoute& route, const TabletHint& hint) override;
     void on_silent(Connection& connection) override;
+    void on_suspended(const Error& why) override;
     void on_stall(bool is_stalled) override;
 
     struct Attempt {
@@ -78,8 +86,6 @@ class NodeGroup final : Connection::Owner {
                                  Deadline by);
     void end_logins(const Error& why);
     static Task<void> open_one(NodeGroup* group, std::shared_ptr<bool> alive, std::int32_t shard);
-    /// Opens one more connection. If that works, the node is well, and the connections that stay silent are closed.
-    static Task<void> replace_silent(NodeGroup* group, std::shared_ptr<bool> alive);
     void keep(std::unique_ptr<Connection> connection, std::int32_t wanted_shard);
     /// A load balancer has chosen another node, which gets the connection.
     void miss(std::unique_ptr<Connection> connection);
@@ -117,7 +123,6 @@ class NodeGroup final : Connection::Owner {
     Error last_error_;
     bool closed_ = false;
     bool closed_to_new_ = false;
-    bool is_replacing_ = false;
     bool has_reported_stall_ = false;
     Notifier fewer_in_flight_;  ///< for drain()
 

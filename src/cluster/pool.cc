@@ -15,6 +15,8 @@ using namespace std::chrono_literals;
 
 namespace {
 constexpr Nanos kRetireWithin = 30s;  // longer than any request waits
+/// Drivers give a connection up after about this much silence.
+constexpr Nanos kLongestPause = 60s;
 /// Added to the load of a stalled replica. It stays the choice if it is the only one, since any other node would ask
 /// it.
 constexpr std::size_t kLoadOfStall = std::size_t{1} << 24;
@@ -30,7 +32,7 @@ bool Group::is_busy() const {
 }
 
 bool Group::is_locked_out() const {
-    const auto is_up = [](const auto& one) { return one && one->is_up(); };
+    const auto is_up = [](const auto& one) { return one && one->connections() > 0; };
     const auto is_refused = [](const auto& one) {
         return one && cql::has_code(one->last_error(), cql::ErrorCode::bad_credentials);
     };
@@ -79,6 +81,8 @@ ConnectionOptions Pool::connection_options(const GroupKey& key, const Endpoint& 
     options.compression = is_far ? options_.background.value_or(options_.compression) : options_.compression;
     if (is_far) options.heartbeat = Link::kFarHeartbeat;
     options.meter = meter_;
+    options.link = options_.link;
+    options.longest_pause = kLongestPause;
     options.tls = options_.tls;
     options.has_certificate = options_.has_certificate;
     options.is_for_client = key.login != nullptr;
@@ -164,17 +168,22 @@ void Pool::set_stalled(const Endpoint& node, bool is_stalled) {
     if (!std::exchange(found->is_stalled, is_stalled) && is_stalled) ++stalls_;
 }
 
-void Pool::disconnect(const Endpoint& node, const Error& why) {
+void Pool::for_each_group_of(const Endpoint& node, const std::function<void(NodeGroup&)>& each) {
     const auto found = std::ranges::find(nodes_, node, &NodeState::endpoint);
     if (found == nodes_.end()) return;
-    found->said_down = true;
     const auto index = static_cast<std::size_t>(found - nodes_.begin());
     for (const auto& group : std::vector(open_groups_)) {
-        if (!group->open_ || !group->nodes_[index]) continue;
-        auto closing = std::move(group->nodes_[index]);
-        closing->close(why);
-        Shard::here().dispose(std::move(closing));
+        if (group->open_ && group->nodes_[index]) each(*group->nodes_[index]);
     }
+}
+
+void Pool::suspend(const Endpoint& node, const Error& why) {
+    node_is(node, false);
+    for_each_group_of(node, [&why](NodeGroup& one) { one.suspend(why); });
+    end_logins_on(&node, why);
+}
+
+void Pool::end_logins_on(const Endpoint* node, const Error& why) {
     // A login that fails may resume at once, and end or create attempts.
     LoginAttempts left;
     left.swap(attempts_);
@@ -182,6 +191,36 @@ void Pool::disconnect(const Endpoint& node, const Error& why) {
         attempts_.splice(attempts_.end(), left, left.begin());
         attempts_.back().disconnect(node, why);
     }
+}
+
+void Pool::check_silent(const Endpoint& node, cql::ProtocolVersion version) {
+    if (!gate_.is_closed() && silent_nodes_.insert(node).second) gate_.spawn(close_forgotten(node, version));
+}
+
+/// A node takes requests in the order of their arrival. So if it answers a later OPTIONS on a new connection, it has
+/// not got the earlier ones.
+Task<void> Pool::close_forgotten(Endpoint node, cql::ProtocolVersion version) {
+    constexpr int kHandshakeRoundTrips = 8;
+    const auto began = Shard::here().now();
+    // A new connection may be lost as the old ones were, so the next attempt must not wait long.
+    const auto patience =
+        std::min<Nanos>(options_.connect_timeout, 2s + kHandshakeRoundTrips * options_.link->round_trip());
+    const auto by = Deadline::in(Shard::here().clock(), patience);
+    const auto options = connection_options({version, {}, {}}, node);
+    auto witness = co_await Connection::greet(node, options, by);
+    if (witness) witness = co_await Connection::pass_queue(std::move(witness).value(), by);
+    if (witness) {
+        Shard::here().dispose(std::move(witness).value());
+        // After a pause, a node answers the old connections and the new one in any order.
+        co_await sleep(std::max<Nanos>(options.suspect_after / 4, Shard::here().now() - began), &stop_);
+        // A load balancer may have chosen another node. The failure detector reports this one if it alone is silent.
+        const bool is_unsure = options.route && options.route->is_balanced && nodes_.size() > 1;
+        if (is_unsure) co_await sleep(2 * options.suspect_after, &stop_);
+        const auto found = std::ranges::find(nodes_, node, &NodeState::endpoint);
+        if (!is_unsure || (found != nodes_.end() && !found->said_down))
+            for_each_group_of(node, [began](NodeGroup& one) { one.close_silent(began); });
+    }
+    silent_nodes_.erase(node);
 }
 
 void Pool::forget_what_was_said() {
@@ -384,7 +423,7 @@ NodeGroup* Pool::replica_for(Group& group, const TableRoute& table, cql::Token t
         if (replica.node >= nodes_.size() || !group.is_coordinator_[replica.node]) return;
         auto& candidate = at(group, replica.node);
         if (!candidate.is_up()) {
-            candidate.open_missing();
+            if (!nodes_[replica.node].is_stalled) candidate.open_missing();
             return;
         }
         if (nodes_[replica.node].said_down) return;
@@ -405,6 +444,8 @@ std::optional<Endpoint> Pool::second_node(const Placement& placement, const Endp
     if (!group.open_) return std::nullopt;
     std::optional<std::tuple<bool, bool, std::size_t>> best;
     std::optional<Endpoint> chosen;
+    const auto is_first = [&first](const auto& one) { return one && one->node() == first && one->is_up(); };
+    const bool may_log_in = state == First::gone && !(group.is_narrow_ && std::ranges::any_of(group.nodes_, is_first));
     const auto consider = [&](NodeIndex node, bool is_replica) {
         if (node >= nodes_.size() || !group.is_coordinator_[node]) return;
         const auto& known = nodes_[node];
@@ -412,7 +453,7 @@ std::optional<Endpoint> Pool::second_node(const Placement& placement, const Endp
         if (known.said_down || known.is_stalled || (connections && !connections->is_hopeful())) return;
         const bool is_up = connections && connections->is_up();
         // A new connection costs the cluster a login, which a slow statement is not worth.
-        if (!is_up && state != First::gone) return;
+        if (!is_up && !may_log_in) return;
         const std::tuple rank(!is_up, !is_replica, is_up ? connections->in_flight() : 0);
         if ((best && rank >= *best) || known.endpoint == first) return;
         best = rank;
@@ -500,13 +541,15 @@ Status Pool::submit_anywhere(Request& request, Group& group, const NodeGroup::Pl
             const bool said_down = nodes_[node].said_down;
             // A narrow group waits for its connection, instead of opening one to every node.
             const bool is_ready = group.is_narrow_ ? candidate.is_hopeful() : candidate.is_up();
-            const auto is = nodes_[node].is_stalled                ? Try::stalled
+            // For a short stall, thousands of narrow groups must not log in elsewhere.
+            const bool is_stalled = nodes_[node].is_stalled && !(group.is_narrow_ && candidate.is_up());
+            const auto is = is_stalled                             ? Try::stalled
                             : is_ready && !said_down               ? Try::up
                             : candidate.is_up()                    ? Try::hopeful
                             : candidate.is_hopeful() && !said_down ? Try::hopeful
                                                                    : Try::down;
             if (is != now) {
-                if (now == Try::up) candidate.open_missing();
+                if (now == Try::up && is != Try::stalled) candidate.open_missing();
                 continue;
             }
             auto sent = candidate.submit(request, place);
@@ -534,7 +577,7 @@ void Pool::not_sent(Request& request, const GroupKey& key, const Error& why) {
 bool Pool::has_connections(const Login& login) const {
     return std::ranges::any_of(open_groups_, [&](const auto& group) {
         return group->key_.login && *group->key_.login == login &&
-               std::ranges::any_of(group->nodes_, [](const auto& node) { return node && node->is_up(); });
+               std::ranges::any_of(group->nodes_, [](const auto& node) { return node && node->connections() > 0; });
     });
 }
 
@@ -596,7 +639,30 @@ Task<Result<std::unique_ptr<LoginAttempt>>> Pool::begin_login(cql::ProtocolVersi
 }
 
 Task<Result<LoginVerdict>> Pool::log_in(LoginPtr login, cql::ProtocolVersion version, Deadline by) {
-    AWAIT_VALUE(const auto attempt, begin_login(version, by));
+    if (gate_.is_closed())
+        co_return fail(Errc::shutting_down, fmt::format("the {} connection pool is closed", options_.cluster));
+    const LoginKey key(*login, version);
+    const auto [place, is_new] = checks_.try_emplace(key, std::make_shared<LoginCheck>());
+    const auto check = place->second;
+    if (is_new) gate_.spawn(run_check(key, by));
+    const auto late = fmt::format("the {} cluster did not respond to a login in time", options_.cluster);
+    const auto has_ended = [&check] { return check->verdict.has_value(); };
+    co_await check->ended.wait_until(by, has_ended);
+    if (!check->verdict) co_return fail(Errc::timeout, late);
+    co_return *check->verdict;
+}
+
+Task<void> Pool::run_check(LoginKey key, Deadline greeted_by) {
+    auto verdict = co_await try_login(key, greeted_by);
+    const auto check = checks_.extract(key).mapped();
+    check->verdict = std::move(verdict);
+    check->ended.notify();
+}
+
+Task<Result<LoginVerdict>> Pool::try_login(LoginKey key, Deadline greeted_by) {
+    const auto& [login, version] = key;
+    AWAIT_VALUE(const auto attempt, begin_login(version, greeted_by));
+    const auto by = Deadline::in(Shard::here().clock(), options_.login_timeout);
     LoginVerdict verdict;
     if (!attempt->authenticator()) {
         verdict.accepted = true;
@@ -605,7 +671,7 @@ Task<Result<LoginVerdict>> Pool::log_in(LoginPtr login, cql::ProtocolVersion ver
         cql::encode_ready(verdict.frame, head);
         co_return verdict;
     }
-    for (const auto& token : login->tokens) {
+    for (const auto& token : login.tokens) {
         AWAIT_VALUE(auto answer, attempt->answer(token, by));
         verdict.frame = std::move(answer);
         CO_TRY(const auto frame, cql::view_frame(verdict.frame, cql::Direction::response));
@@ -627,6 +693,7 @@ Task<void> Pool::stop() {
                     {Errc::shutting_down, fmt::format("Penumbra closed the connection to {}", to_string(one->node()))});
         }
     }
+    end_logins({Errc::shutting_down, "stopping"});
     co_await gate_.drained();
     for (const auto& group : groups) close(*group);
 }

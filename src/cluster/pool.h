@@ -1,9 +1,11 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -38,7 +40,7 @@ struct PoolOptions {
     Nanos connect_timeout = std::chrono::seconds(5);
     /// Follows `connect_timeout` if the node asks for a password. A node finishes the check of an abandoned login, so
     /// a second attempt would only add to its load.
-    Nanos login_timeout = std::chrono::seconds(15);
+    Nanos login_timeout = std::chrono::seconds(60);
     Nanos reconnect_after = std::chrono::milliseconds(200);  ///< doubled with each failure
     Nanos reconnect_at_most = std::chrono::seconds(10);
     Nanos shard_port_pause = std::chrono::minutes(1);  ///< before a shard-aware port that did not answer is tried again
@@ -100,8 +102,8 @@ class Pool {
     const TopologyPtr& topology() const { return topology_; }
     /// What the cluster says of a node: one that it calls down is not chosen while another is up.
     void node_is(const Endpoint& node, bool up);
-    /// Closes the connections to a node, so that its requests fail now and new ones go to other nodes.
-    void disconnect(const Endpoint& node, const Error& why);
+    /// For a node that does not respond: its requests fail now, and new ones go to other nodes. Its connections stay.
+    void suspend(const Endpoint& node, const Error& why);
     /// The cluster answers after events were missed: nodes may be up again, and none waits to be tried.
     void forget_what_was_said();
     /// Ends the pauses after refused logins. It opens no connection.
@@ -148,8 +150,13 @@ class Pool {
     /// After `first_by` it tries the other nodes, and then the first one again.
     Task<Result<std::unique_ptr<LoginAttempt>>> begin_login(cql::ProtocolVersion version, Deadline by,
                                                             Deadline first_by = Deadline::never());
-    /// All of it at once, for a login that is known (mapped credentials).
+    /// All of it at once, for a login that is known. The node's check goes on after the deadline, and a later call with
+    /// the same login waits for that one.
     Task<Result<LoginVerdict>> log_in(LoginPtr login, cql::ProtocolVersion version, Deadline by);
+    /// Whether a node has yet to respond to a login of log_in().
+    bool is_checking_logins() const { return !checks_.empty(); }
+    /// Fails the logins that wait for a node's verdict.
+    void end_logins(const Error& why) { end_logins_on(nullptr, why); }
 
     /// Whether a connection with this login is open, so that a request would not have to log in.
     bool has_connections(const Login& login) const;
@@ -188,6 +195,8 @@ class Pool {
     void not_sent(Request& request, const GroupKey& key, const Error& why);
     void learn(TableRoute& route, const TabletHint& hint);
     void set_stalled(const Endpoint& node, bool is_stalled);
+    /// Finds out without a login whether the node is slow or its silent connections are dead, and closes dead ones.
+    void check_silent(const Endpoint& node, cql::ProtocolVersion version);
     /// Keeps a connection that a client's login made, if its group has room for it.
     void adopt(const LoginPtr& login, std::unique_ptr<Connection> connection);
     /// Gives a connection to the node that it leads to, if the group has room for it there.
@@ -201,6 +210,19 @@ class Pool {
         bool is_stalled = false;
     };
 
+    struct LoginCheck {
+        std::optional<Result<LoginVerdict>> verdict;
+        Notifier ended;
+    };
+    using LoginKey = std::pair<Login, cql::ProtocolVersion>;
+
+    Task<Result<LoginVerdict>> try_login(LoginKey key, Deadline greeted_by);
+    Task<void> run_check(LoginKey key, Deadline greeted_by);
+    /// A null `node` stands for all.
+    void end_logins_on(const Endpoint* node, const Error& why);
+    Task<void> close_forgotten(Endpoint node, cql::ProtocolVersion version);
+    /// Calls `each` with the node's NodeGroup in every open group.
+    void for_each_group_of(const Endpoint& node, const std::function<void(NodeGroup&)>& each);
     static Task<void> retire(Pool* self, std::unique_ptr<NodeGroup> group);
     NodeGroup& at(Group& group, NodeIndex node) {
         if (auto& slot = group.nodes_[node]) [[likely]]
@@ -237,6 +259,8 @@ class Pool {
     std::uint64_t random_;
     std::uint64_t stalls_ = 0;
     LoginAttempts attempts_;
+    std::map<LoginKey, std::shared_ptr<LoginCheck>> checks_;
+    std::set<Endpoint> silent_nodes_;  ///< those that check_silent() is busy with
     Notifier login_refused_;
     TimerId idle_timer_ = 0;
 };

@@ -43,6 +43,21 @@ void StreamIds::orphan(std::int16_t id) {
     ++orphans_;
 }
 
+bool StreamIds::note_shed() {
+    ++epoch_;
+    suspects_ = taken();
+    return ++shed_ <= suspects_;
+}
+
+std::vector<std::int16_t> StreamIds::take_shed() {
+    shed_ = 0;
+    std::vector<std::int16_t> ids;
+    for (std::size_t id = 0; id < slots_.size(); ++id) {
+        if (slots_[id].taken && slots_[id].epoch != epoch_) ids.push_back(static_cast<std::int16_t>(id));
+    }
+    return ids;
+}
+
 void StreamIds::retire_zero() {
     retired_ = std::erase(free_, 0);
     limit_ += retired_;

@@ -88,6 +88,22 @@ class StreamIds {
     void retire_zero();
     std::size_t taken() const { return slots_.size() - free_.size() - retired_; }
     std::size_t orphans() const { return orphans_; }
+    /// The node has dropped one request that is in flight now, and has not said which. False if it cannot have.
+    bool note_shed();
+    /// True once all other requests of that time have their responses.
+    bool knows_shed() const { return shed_ > 0 && shed_ == suspects_; }
+    /// If knows_shed(): the ids of the dropped requests. The caller gives them back.
+    std::vector<std::int16_t> take_shed();
+    /// Orphans every id but that of `spared`, and tells `each` of the requests as take_back_all() does.
+    template <class Each>
+    void orphan_all(const Request* spared, Each each) {
+        for (std::size_t id = 0; id < slots_.size(); ++id) {
+            auto* request = slots_[id].request;
+            if (!request || request == spared) continue;
+            orphan(static_cast<std::int16_t>(id));
+            each(*request);
+        }
+    }
     /// Takes back every id, and tells `each` of the requests that still wait, one after another: what it does may
     /// cancel those to come.
     template <class Each>
@@ -102,12 +118,16 @@ class StreamIds {
     struct Slot {
         Request* request = nullptr;
         bool taken = false;
+        std::uint32_t epoch = 0;  ///< `epoch_` when it was taken
     };
     std::size_t limit_;
     std::vector<Slot> slots_;
     std::vector<std::int16_t> free_;
     std::size_t orphans_ = 0;
     std::size_t retired_ = 0;
+    std::uint32_t epoch_ = 0;   ///< counts the calls of note_shed()
+    std::size_t suspects_ = 0;  ///< the ids that were taken before the last one
+    std::size_t shed_ = 0;      ///< so many of those will get no response
 };
 
 inline std::optional<std::int16_t> StreamIds::take(Request& request) {
@@ -121,7 +141,7 @@ inline std::optional<std::int16_t> StreamIds::take(Request& request) {
     } else {
         return std::nullopt;
     }
-    slots_[static_cast<std::size_t>(id)] = {&request, true};
+    slots_[static_cast<std::size_t>(id)] = {&request, true, epoch_};
     return id;
 }
 
@@ -130,6 +150,7 @@ inline std::optional<Request*> StreamIds::give_back(std::int16_t id) {
     auto& slot = slots_[static_cast<std::size_t>(id)];
     if (!slot.taken) return std::nullopt;
     if (slot.request == nullptr) --orphans_;
+    if (slot.epoch != epoch_) --suspects_;
     auto* request = slot.request;
     slot = {};
     free_.push_back(id);

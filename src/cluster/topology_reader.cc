@@ -167,6 +167,10 @@ Task<Status> TopologyReader::locate_nodes(Topology* topology, std::optional<Endp
     if (own.route) co_return ok();
     // A contact point may be a load balancer, which leads to another node with each connection.
     if (advertised && advertised->host() != contact.host() && topology->nodes.size() > 1) {
+        if (reached_ == std::pair(*advertised, own.host_id)) {
+            own.endpoint = *advertised;
+            co_return ok();
+        }
         Node direct;
         direct.endpoint = *advertised;
         auto opened = co_await dialer_.open(std::move(direct));
@@ -175,6 +179,7 @@ Task<Status> TopologyReader::locate_nodes(Topology* topology, std::optional<Endp
             const auto found = co_await opened.value()->host_id(by);
             Shard::here().dispose(std::move(opened).value());
             if (found && found.value() == own.host_id) {
+                reached_.emplace(*advertised, own.host_id);
                 own.endpoint = *advertised;
                 co_return ok();
             }

@@ -41,6 +41,8 @@ class TopologyReader {
     const ClusterOptions& options_;
     ControlConnection& control_;
     Dialer& dialer_;
+    /// The node that was last found at the address that it advertises. Each such test costs it a login.
+    std::optional<std::pair<Endpoint, cql::Uuid>> reached_;
     std::set<Bytes> former_peers_;  ///< see peers_outside_ring()
     Log log_{"cluster"};
 };

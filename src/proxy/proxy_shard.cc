@@ -82,6 +82,7 @@ Task<void> ProxyShard::stop() {
     // The remaining requests wait for the journal.
     co_await exchanges_.await_idle(Deadline::never());
     services_.tasks().close();
+    for (const auto side : routing::kSides) services_.pool(side).end_logins({Errc::shutting_down, "stopping"});
     co_await services_.tasks().drained();
     if (services_.has_leader_link()) co_await services_.leader().stop();
 }

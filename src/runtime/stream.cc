@@ -406,6 +406,12 @@ void Stream::reset() {
     close();
 }
 
+bool Stream::is_retransmitting() const {
+    tcp_info info{};
+    socklen_t size = sizeof info;
+    return getsockopt(fd_, IPPROTO_TCP, TCP_INFO, &info, &size) != 0 || info.tcpi_retransmits > 0;
+}
+
 void Stream::close() {
     if (fd_ < 0) return;
     if (tls_) {

@@ -93,6 +93,9 @@ class Stream final : Watcher, Deferred {
     /// As close(), and the kernel drops what the peer has not acknowledged. It would otherwise retransmit that for
     /// minutes.
     void reset();
+    /// Whether the peer's kernel has failed to acknowledge something in time. It does acknowledge for a slow or paused
+    /// process.
+    bool is_retransmitting() const;
     bool is_open() const { return fd_ >= 0; }
     const Endpoint& peer() const { return peer_; }
     Endpoint local() const;

@@ -49,6 +49,8 @@ void collect_nodes(routing::Side side, const control::ClusterStatus& status, met
               {{"cluster", name}});
     out.gauge("penumbra_cluster_nodes_up", "Nodes in the proxy's data centre that are connected.",
               static_cast<double>(status.nodes_up), {{"cluster", name}});
+    out.counter("penumbra_cluster_logins_total", "Logins sent to the cluster. Each costs a node a password hash.",
+                status.logins, {{"cluster", name}});
 }
 
 }  // namespace penumbra::admin

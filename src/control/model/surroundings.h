@@ -50,6 +50,7 @@ struct ClusterStatus {
     Nanos round_trip{0};
     cluster::TopologyPtr topology = {};          ///< null until it is known
     cql::KeyspaceMapPtr keyspace_map = nullptr;  ///< null if its keyspaces have the applications' names
+    std::uint64_t logins = 0;                    ///< see cluster::Link::logins()
 };
 
 /// Asks for a row of a table: of any kind, of one of these tenants, or of a tenant that is none of these.

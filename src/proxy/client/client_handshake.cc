@@ -202,6 +202,7 @@ Task<void> ClientConnection::authenticate(Ptr self, std::int16_t stream, Bytes t
         if (is_first_round) {
             auto begun = co_await begin_login(&shard, self->version_, by);
             if (!begun && shard.default_primary() != checker) co_return begin_again();
+            if (begun && shard.tasks().is_closed()) co_return;
             if (!begun) {
                 self->state_ = State::authenticating;
                 self->reply_error(stream, cql::ErrorCode::overloaded, begun.error().what);
@@ -209,7 +210,10 @@ Task<void> ClientConnection::authenticate(Ptr self, std::int16_t stream, Bytes t
             }
             attempt = std::move(begun).value();
         }
-        answered = co_await attempt->answer(token, by);
+        // The client decides how long it waits. After an error it would log in again, beside a check that goes on.
+        const auto checked_by = Deadline::in(Shard::here().clock(), shard.pool(checker).options().login_timeout);
+        answered = co_await attempt->answer(token, checked_by);
+        if (shard.tasks().is_closed()) break;
         if (answered || !may_repeat || by.passed(Shard::here().now())) break;
         if (shard.default_primary() != checker) co_return begin_again();
     }

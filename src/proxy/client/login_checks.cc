@@ -158,7 +158,8 @@ Task<std::uint32_t> choose_generation(ShardServices* shard, routing::Side side, 
     if (verdict == LoginTrials::Verdict::accepted) {
         generations.accepted(*login, Shard::here().now());
     } else {
-        generations.refused(*login, is_connected, Shard::here().now());
+        // While the cluster is too slow for a verdict, all new clients share one new generation and its logins.
+        generations.refused(*login, is_connected && verdict == LoginTrials::Verdict::refused, Shard::here().now());
     }
     co_return generations.current(*login);
 }

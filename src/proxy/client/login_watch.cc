@@ -51,7 +51,8 @@ Task<void> LoginWatch::poll() {
     verifiers_.store_rules(context_.restricted_roles->encode());
     const bool is_up = context_.cluster(login_side_).is_connected();
     const bool is_empty = co_await verifiers_.is_empty();
-    if (!is_empty) co_await review_verifiers(kLoginsPerRound);
+    const bool is_busy = context_.cluster(login_side_).pool().is_checking_logins();
+    if (!is_empty) co_await review_verifiers(is_busy ? 0 : kLoginsPerRound);
     co_await verifiers_.set_watch(is_up ? LoginVerifiers::Watch::running : LoginVerifiers::Watch::outage);
 }
 

@@ -235,6 +235,12 @@ void Socket::on_end() {
     notify(events());
 }
 
+bool Socket::is_unacknowledged() const {
+    if (is_muted_ || peer_ == nullptr) return true;
+    return network_.route(machine(), *remote_machine_).state != Route::State::open ||
+           network_.route(*remote_machine_, machine()).state != Route::State::open;
+}
+
 void Socket::on_reset() {
     if (state_ == State::connecting) end_with(ECONNREFUSED);
     if (state_ == State::connected) end_with(has_received_end_ ? EPIPE : ECONNRESET);

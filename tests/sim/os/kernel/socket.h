@@ -49,6 +49,9 @@ class Socket final : public Descriptor {
         return &machine() == &from && remote_machine_ == &to;
     }
 
+    /// Whether a real kernel would get no acknowledgement for what this end sends.
+    bool is_unacknowledged() const;
+
     /// Ends the connection at this end. Sends nothing.
     void on_reset();
     /// Its packets are lost from now on.

@@ -182,6 +182,13 @@ int setsockopt(int descriptor, int level, int name, const void* value, socklen_t
 int getsockopt(int descriptor, int level, int name, void* value, socklen_t* size) noexcept {
     auto* system = Kernel::running();
     if (!system) return REAL(getsockopt)(descriptor, level, name, value, size);
+    if (level == IPPROTO_TCP && name == TCP_INFO) {
+        return with<Socket>(descriptor, [&](const Socket& target) {
+            tcp_info info{};
+            info.tcpi_retransmits = target.is_unacknowledged() ? 1 : 0;
+            return copy_out(info, value, size);
+        });
+    }
     if (level != SOL_SOCKET || name != SO_ERROR)
         system->unsupported(fmt::format("reading the socket option {} of level {}", name, level));
     return with<Socket>(descriptor, [&](Socket& target) { return copy_out(target.take_error(), value, size); });
