@@ -217,10 +217,12 @@ Task<void> Cluster::follow_events() {
     };
     for (bool retries_topology = false, retries_schema = false; is_up();) {
         wake_ = {};
-        const auto retry = retries_topology || retries_schema
-                               ? std::optional(control_.call_in(kRetryAfter, [this] { wake_.set(Unit{}); }))
-                               : std::nullopt;
-        if (!topology_dirty_ && schema_events_.empty()) co_await wake_;
+        auto due = retries_topology || retries_schema ? Deadline::in(control_.clock(), kRetryAfter) : Deadline::never();
+        if (!schema_events_.empty()) due = due.or_sooner(Deadline{schemas_.rests_until()});
+        const bool has_timer = retries_topology || retries_schema || !schema_events_.empty();
+        const auto retry =
+            has_timer ? std::optional(control_.call_at(due.at, [this] { wake_.set(Unit{}); })) : std::nullopt;
+        if (!topology_dirty_ && !due.passed(control_.now())) co_await wake_;
         if (retry) control_.cancel(*retry);
         if (!is_up()) break;
         co_await sleep(20ms, &stop_);  // Changes come in flocks.
@@ -233,6 +235,7 @@ Task<void> Cluster::follow_events() {
                 schema_event_at_ = control_.clock().now();
             }
         }
+        if (schemas_.is_resting(schema_event_at_)) continue;
         const auto events = std::exchange(schema_events_, {});
         if (events.empty() && !retries_schema) continue;
         const auto refreshed = co_await schemas_.refresh_after(schema_event_at_);
@@ -321,6 +324,7 @@ Task<Status> Cluster::load_all() {
     // Registered before anything is read, or a change in between would go unnoticed.
     AWAIT_OK(connection_.register_for_events());
     AWAIT_OK(load_topology());
+    schemas_.forget_versions();
     co_return co_await refresh_schema();
 }
 

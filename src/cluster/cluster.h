@@ -75,8 +75,8 @@ class Cluster final : Connection::Owner, SchemaTracker::Source {
     Task<Status> refresh_schema() { return schemas_.refresh(); }
 
     /// Any shard: the schema as the nodes had it at `when` or later, loaded anew if it has changed. Costs nothing if
-    /// somebody has looked since, else two small reads. Nodes that do not agree are waited for a while, those that did
-    /// not in an earlier such wait (they are away) no more.
+    /// somebody has looked since, else two small reads and at most one load of its own. It waits a while for a peer
+    /// that may be ahead, but not for one that is behind, or that an earlier wait has given up.
     Task<Result<cql::SchemaPtr>> schema_as_of(SteadyTime when, Deadline by) { return schemas_.as_of(when, by); }
 
     /// Any shard: loads the schema, also where its version is the known one. A node that drops a table refuses
@@ -130,7 +130,9 @@ class Cluster final : Connection::Owner, SchemaTracker::Source {
     void on_event(const cql::FrameView& frame) override;
 
     Status check_is_up() const override { return has_responding_node() ? ok() : Status(fail(why_down())); }
-    Task<Result<SchemaVersions>> read_schema_versions() override { return topology_reader_.read_schema_versions(); }
+    Task<Result<SchemaVersions>> read_schema_versions() override {
+        return topology_reader_.read_schema_versions(topology());
+    }
     Task<Result<SchemaTracker::LoadedSchema>> load_schema() override;
     Task<void> on_schema_loaded(cql::SchemaPtr schema) override;
 

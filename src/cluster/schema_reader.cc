@@ -293,6 +293,8 @@ Result<cql::SchemaPtr> build_schema(const cql::Rows& keyspaces, const cql::Rows&
     TRY(add_further_rows(further, built));
     if (lacks_type != nullptr) *lacks_type = udts.lacks_type();
     for (auto& [key, table] : built) {
+        // It was created or dropped between the two reads. An event then starts another load.
+        if (table.columns.empty()) continue;
         leave_out_hidden_columns(table);
         table.has_one_replica = with_one_replica.contains(table.keyspace);
         if (further.keyspace_map) table.own_keyspace = further.keyspace_map->to_target()(table.keyspace).value_or("");

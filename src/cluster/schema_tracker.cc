@@ -11,6 +11,10 @@ namespace {
 constexpr Nanos kAgreementLook = Millis(50);
 /// How long as_of() waits for nodes that do not agree.
 constexpr Nanos kDisagreementPatience = Seconds(5);
+constexpr std::size_t kRememberedVersions = 64;
+/// The rest after a load, in units of its duration.
+constexpr int kRestPerLoad = 3;
+constexpr Nanos kLongestRest = Seconds(10);
 
 }  // namespace
 
@@ -30,8 +34,8 @@ Task<Status> SchemaTracker::refresh() {
 
 Task<Status> SchemaTracker::refresh_after(SteadyTime event) {
     // Whoever changed the schema through us has mostly had it loaded since.
-    if (load_began_ > event) co_await end_of_load();
-    if (load_began_ > event) co_return ok();
+    if (loaded_from_ <= event && load_began_ > event) co_await end_of_load();
+    if (loaded_from_ > event) co_return ok();
     co_return co_await refresh();
 }
 
@@ -72,27 +76,41 @@ Task<Result<cql::SchemaPtr>> SchemaTracker::look(SteadyTime when, Deadline by) {
     // What is being loaded counts as known only once the listeners have it.
     co_await end_of_load();
     const auto patience = Deadline::in(control_.clock(), kDisagreementPatience).or_sooner(by);
-    for (;;) {
+    for (std::optional<cql::Uuid> first;;) {
         if (auto seen = schema_if_seen(when)) co_return seen;
         const auto began = control_.clock().now();
         AWAIT_VALUE(const auto versions, source_.read_schema_versions());
-        const auto now = control_.clock().now();
-        const bool known = versions.agree() || versions.all == disagreement_;
-        if (!known && !patience.passed(now)) {
+        remember(versions.here);
+        if (!first) first = versions.here;
+        // While changes keep coming, the nodes never agree. One that takes a later change has got the earlier ones.
+        if (versions.here == *first && may_be_behind(versions)) {
             if (stop_.requested()) co_return fail(Errc::cancelled, "stopped");
-            co_await sleep(kAgreementLook, &stop_);
-            continue;
+            if (!patience.passed(control_.clock().now())) {
+                co_await sleep(kAgreementLook, &stop_);
+                continue;
+            }
+            log_.warn("the cluster's nodes have not reached schema agreement", {kv("cluster", cluster_)});
+            disagreement_ = versions.all;
         }
-        if (!known) log_.warn("the cluster's nodes have not reached schema agreement", {kv("cluster", cluster_)});
-        disagreement_ = versions.agree() ? std::set<cql::Uuid>() : versions.all;
-        if (schema_version_ == versions.here) {
-            const std::lock_guard lock(mutex_);
-            schema_seen_at_ = std::max(schema_seen_at_, began);
-            continue;
-        }
-        if (by.passed(now)) co_return fail(Errc::timeout, "the schema keeps changing");
-        AWAIT_OK(refresh());
+        if (versions.agree()) disagreement_.clear();
+        // One load is enough. The version may have changed again by its end, but only by a later change.
+        if (schema_version_ != versions.here) AWAIT_OK(refresh_after(began));
+        const std::lock_guard lock(mutex_);
+        schema_seen_at_ = std::max(schema_seen_at_, began);
+        co_return schema_;
     }
+}
+
+bool SchemaTracker::may_be_behind(const SchemaVersions& versions) const {
+    return std::ranges::any_of(versions.all, [this](const cql::Uuid& version) {
+        return !disagreement_.contains(version) && !std::ranges::contains(earlier_versions_, version);
+    });
+}
+
+void SchemaTracker::remember(const cql::Uuid& version) {
+    if (!earlier_versions_.empty() && earlier_versions_.back() == version) return;
+    earlier_versions_.push_back(version);
+    if (earlier_versions_.size() > kRememberedVersions) earlier_versions_.pop_front();
 }
 
 Task<void> SchemaTracker::refresh_loop(SchemaTracker* self) {
@@ -109,11 +127,14 @@ Task<void> SchemaTracker::refresh_loop(SchemaTracker* self) {
                 self->schema_ = loaded.value().schema;
             }
             self->schema_version_ = loaded.value().version;
+            if (self->schema_version_) self->remember(*self->schema_version_);
             co_await self->source_.on_schema_loaded(loaded.value().schema);
+            self->loaded_from_ = self->load_began_;
         } else {
             status = fail(loaded.error());
-            self->load_began_ = {};  // the change that was to be seen has not been
         }
+        const auto now = self->control_.clock().now();
+        self->rests_until_ = now + std::min<Nanos>(kRestPerLoad * (now - self->load_began_), kLongestRest);
         for (const auto& waiter : waiters) waiter.set(status);
         self->load_ended_.notify();
     }

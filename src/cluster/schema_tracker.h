@@ -1,5 +1,6 @@
 #pragma once
 
+#include <deque>
 #include <mutex>
 #include <optional>
 #include <set>
@@ -44,12 +45,21 @@ class SchemaTracker {
     Task<Status> refresh();
     /// The same, unless a load has begun since that time.
     Task<Status> refresh_after(SteadyTime event);
+    /// The control connection has moved, and its new node may lack what the old one had.
+    void forget_versions() { earlier_versions_.clear(); }
+    /// A load that nobody waits for should not begin earlier. That leaves a slow cluster most of its time.
+    SteadyTime rests_until() const { return rests_until_; }
+    /// Whether refresh_after() would load before that time.
+    bool is_resting(SteadyTime event) const { return loaded_from_ <= event && control_.clock().now() < rests_until_; }
 
   private:
     static Task<void> refresh_loop(SchemaTracker* self);
     Task<void> end_of_load();
     Task<Result<cql::SchemaPtr>> look_in_turn(SteadyTime when, Deadline by);
     Task<Result<cql::SchemaPtr>> look(SteadyTime when, Deadline by);
+    /// Whether a peer may have a change that the node of the control connection lacks.
+    bool may_be_behind(const SchemaVersions& versions) const;
+    void remember(const cql::Uuid& version);
     cql::SchemaPtr schema_if_seen(SteadyTime when) const;
 
     const std::string cluster_;
@@ -61,10 +71,13 @@ class SchemaTracker {
     std::vector<OneShot<Status>> refresh_waiters_;
     Notifier load_ended_, look_ended_;
     SteadyTime load_began_{};  ///< of the latest load
+    SteadyTime loaded_from_{};  ///< the same of the latest one that has succeeded
+    SteadyTime rests_until_{};
     bool refreshing_ = false;
     bool is_looking_ = false;                  ///< set while look() reads
     std::optional<cql::Uuid> schema_version_;  ///< of schema_; nothing: it may be of none
     std::set<cql::Uuid> disagreement_;         ///< that was waited for in vain
+    std::deque<cql::Uuid> earlier_versions_;   ///< that the node of the control connection has had
 
     mutable std::mutex mutex_;  // guards the two below
     cql::SchemaPtr schema_;

@@ -210,21 +210,34 @@ bool TopologyReader::is_former_peer(const cql::Row& row) const {
     return !former_peers_.empty() && row.has("peer") && former_peers_.contains(copy_of(row["peer"].bytes()));
 }
 
-Task<Result<SchemaVersions>> TopologyReader::read_schema_versions() {
+Task<Result<SchemaVersions>> TopologyReader::read_schema_versions(TopologyPtr known) {
+    const auto major_of = [](const std::string& release) { return release.substr(0, release.find('.')); };
+    const bool has_two_releases =
+        known && std::ranges::any_of(known->nodes, [&](const Node& node) {
+            return major_of(node.release_version) != major_of(known->nodes.front().release_version);
+        });
+    const auto* columns = has_two_releases ? "release_version, schema_version" : "schema_version";
     // Both of the same node, hence over the control connection: a node's peers are all but itself.
     std::vector<Task<Result<cql::Rows>>> reads;
-    reads.push_back(control_.read("SELECT schema_version FROM system.local WHERE key='local'"));
+    reads.push_back(control_.read(fmt::format("SELECT {} FROM system.local WHERE key='local'", columns)));
     reads.push_back(
-        control_.read(fmt::format("SELECT {}schema_version FROM system.peers", former_peers_.empty() ? "" : "peer, ")));
+        control_.read(fmt::format("SELECT {}{} FROM system.peers", former_peers_.empty() ? "" : "peer, ", columns)));
     auto results = co_await when_all(std::move(reads));
     CO_TRY(const auto local, std::move(results[0]));
     CO_TRY(const auto peers, std::move(results[1]));
     SchemaVersions versions;
+    std::string own_major;
     for (const auto* rows : {&local, &peers}) {
         for (const auto row : *rows) {
             const auto version = row.uuid("schema_version");
             if (!version || (rows == &peers && is_former_peer(row))) continue;
-            if (rows == &local) versions.here = version.value();
+            const auto its_major =
+                has_two_releases ? major_of(row.text("release_version").value_or("")) : std::string();
+            if (rows == &local) {
+                versions.here = version.value();
+                own_major = its_major;
+            }
+            if (its_major != own_major) continue;
             versions.all.insert(version.value());
         }
     }

@@ -27,7 +27,8 @@ class TopologyReader {
 
     /// The result has no token map. `before` may be null. The caller keeps the control connection meanwhile.
     Task<Result<std::shared_ptr<Topology>>> load(TopologyPtr before);
-    Task<Result<SchemaVersions>> read_schema_versions();
+    /// Leaves out the nodes of other major releases, whose versions differ even for the same schema.
+    Task<Result<SchemaVersions>> read_schema_versions(TopologyPtr known);
 
   private:
     const std::string& name() const { return options_.pool.cluster; }

@@ -233,7 +233,7 @@ Task<Status> SchemaAdjuster::create_paxos_table(Side side, const cql::Table* tab
 Task<Status> SchemaAdjuster::carry_out(AdjustmentStep step, const ScopeUse* intent) {
     std::optional<schema::SchemaTurns::Turn> turn;
     if (!step.statement.empty()) {
-        turn = co_await surroundings_.schema_turns->take(Deadline::in(Shard::here().clock(), 6 * kSchemaPatience));
+        turn = co_await surroundings_.schema_turns->take_next(Deadline::in(Shard::here().clock(), 6 * kSchemaPatience));
         if (!turn) co_return fail(Errc::overloaded, "other schema changes are in progress; try again");
         // An application's change may have come since the plan was made, and it wins.
         routing::Scope only;

@@ -1,6 +1,9 @@
 #include "schema/schema_agreement.h"
 
+#include <algorithm>
+#include <map>
 #include <set>
+#include <string>
 #include <utility>
 #include <vector>
 
@@ -22,6 +25,9 @@ Task<bool> await_agreement(cluster::Session* session, cluster::TopologyPtr topol
             nodes.push_back(node.endpoint);
     }
     const auto node_count = nodes.size();
+    // Other changes may keep the nodes apart. A version that each has had since this one is enough, because that
+    // includes the node which made it.
+    std::map<cql::Uuid, std::set<std::string>> nodes_by_version;
     for (const auto by = Deadline::in(clock, patience); nodes.size() > 1;) {
         std::vector<Task<Result<cql::Rows>>> reads;
         reads.reserve(nodes.size());
@@ -36,11 +42,15 @@ Task<bool> await_agreement(cluster::Session* session, cluster::TopologyPtr topol
         std::vector<Endpoint> responding;
         for (std::size_t i = 0; i < results.size(); ++i) {
             if (!results[i] || results[i].value().empty()) continue;
-            if (const auto version = results[i].value()[0].uuid("schema_version")) versions.insert(version.value());
+            if (const auto version = results[i].value()[0].uuid("schema_version")) {
+                versions.insert(*version);
+                nodes_by_version[*version].insert(to_string(nodes[i]));
+            }
             responding.push_back(nodes[i]);
         }
         nodes = std::move(responding);
-        if (versions.size() <= 1) break;
+        const auto was_everywhere = [&](const auto& one) { return one.second.size() == node_count; };
+        if (versions.size() <= 1 || std::ranges::any_of(nodes_by_version, was_everywhere)) break;
         if (by.passed(clock.now())) {
             Log("schema").warn("a schema change has not reached every node, so requests that depend on it may fail",
                                {kv("name", topology->cluster_name), kv("schema_versions", versions.size())});

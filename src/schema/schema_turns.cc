@@ -4,14 +4,14 @@
 
 namespace penumbra::schema {
 
-Task<std::optional<SchemaTurns::Turn>> SchemaTurns::take(Deadline by) {
+Task<std::optional<SchemaTurns::Turn>> SchemaTurns::await_turn(Deadline by, bool is_next) {
     auto& shard = Shard::here();
     const auto mine = std::make_shared<Waiter>(Waiter{&shard, {}});
     bool waits = false;
     {
         const std::lock_guard lock(mutex_);
         waits = std::exchange(taken_, true);
-        if (waits) waiting_.push_back(mine);
+        if (waits) waiting_.insert(is_next ? waiting_.begin() : waiting_.end(), mine);
     }
     if (waits) {
         const auto timer = shard.call_at(by.at, [this, mine] {

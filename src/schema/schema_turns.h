@@ -36,13 +36,16 @@ class SchemaTurns {
     SchemaTurns(const SchemaTurns&) = delete;
 
     /// Nothing when the turn has not come by then.
-    Task<std::optional<Turn>> take(Deadline by);
+    Task<std::optional<Turn>> take(Deadline by) { return await_turn(by, false); }
+    /// The same, ahead of those who wait. Clients with many schema changes must not keep a migration waiting.
+    Task<std::optional<Turn>> take_next(Deadline by) { return await_turn(by, true); }
 
   private:
     struct Waiter {
         Shard* shard;
         OneShot<bool> come;
     };
+    Task<std::optional<Turn>> await_turn(Deadline by, bool is_next);
     void leave();
     /// False: its turn has been handed to it already.
     bool give_up(const std::shared_ptr<Waiter>& waiter);

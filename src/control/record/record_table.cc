@@ -11,6 +11,7 @@
 #include "cql/protocol/error_message.h"
 #include "cql/schema/record_table.h"
 #include "cql/types/type.h"
+#include "schema/schema_agreement.h"
 
 namespace penumbra::control {
 
@@ -149,7 +150,7 @@ Task<Status> RecordTable::create() {
                                  "item)) WITH gc_grace_seconds = 10800",
                                  name_),
                      "KEYSPACE " + keyspace));
-    // This waits until the nodes agree.
+    co_await schema::await_agreement(session_.get(), cluster_.topology());
     const auto& clock = Shard::here().clock();
     AWAIT_OK(cluster_.schema_as_of(clock.now(), Deadline::in(clock, kRequestTimeout)));
     co_return ok();

@@ -150,6 +150,16 @@ const OptionValues& Schema::keyspace_options(std::string_view keyspace) const {
     return found == keyspace_options_.end() ? kNone : found->second;
 }
 
+bool Schema::has_same_keyspace(const Schema& other, std::string_view keyspace) const {
+    const auto ours = tables_.find(keyspace);
+    const auto theirs = other.tables_.find(keyspace);
+    const auto is_same_type = [](const TypePtr& left, const TypePtr& right) { return same_type(*left, *right); };
+    return ours != tables_.end() && theirs != other.tables_.end() && ours->second == theirs->second &&
+           std::ranges::equal(udts(keyspace), other.udts(keyspace), is_same_type) &&
+           keyspace_options(keyspace) == other.keyspace_options(keyspace) && functions_ == other.functions_ &&
+           features_ == other.features_;
+}
+
 const Table* Schema::base_of_cdc_log(const Table& log) const {
     constexpr std::string_view kSuffix = "_scylla_cdc_log";
     if (!log.name.ends_with(kSuffix) || !is_scylla()) return nullptr;

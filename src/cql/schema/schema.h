@@ -104,6 +104,7 @@ struct Table {
     std::string cql_name() const;
     /// The same for CQL that an operator runs directly on its cluster.
     std::string own_cql_name() const;
+    bool operator==(const Table&) const = default;
 };
 
 /// A function or an aggregate, as its callers see it.
@@ -142,6 +143,8 @@ class Schema {
     const Features& features() const { return features_; }
     /// The table whose changes this one logs. Null if it is no CDC log.
     const Table* base_of_cdc_log(const Table& log) const;
+    /// Whether a statement about that keyspace means the same under both schemas.
+    bool has_same_keyspace(const Schema& other, std::string_view keyspace) const;
 
     // Building.
     void add_keyspace(std::string name, std::string replication) {
