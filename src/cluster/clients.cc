@@ -79,6 +79,7 @@ Task<OtherClients> read_other_clients(Session* session, TopologyPtr topology, st
         clients.gap = gap;
         clients.problem = fmt::format("cannot read {} on {}: {}", table, to_string(nodes[i].endpoint), error.what);
     }
+    clients.is_slow = clients.gap == Gap::datacenter && !answered.contains(topology->local_datacenter);
     co_return clients;
 }
 

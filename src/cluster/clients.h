@@ -24,6 +24,7 @@ struct OtherClients {
     std::size_t listed = 0;  ///< all connections, with Penumbra's own
     Gap gap = Gap::none;
     std::string problem;  ///< the cause of the gap
+    bool is_slow = false;  ///< no node of the local data centre has answered, and none has refused
 };
 
 /// Asks each node for its connections. It leaves out those of Penumbra's commands, and those with this

@@ -8,6 +8,7 @@
 
 #include "admin/documents/expectation_json.h"
 #include "admin/documents/problem.h"
+#include "control/model/unmeasured.h"
 
 namespace penumbra::admin {
 
@@ -36,11 +37,17 @@ json::array patterns(const std::vector<routing::TablePattern>& all, std::string_
     return array;
 }
 
+/// Adds the detail of a gate or check, and marks one that could not be measured.
+json::object with_detail(json::object out, const std::string& detail) {
+    out["detail"] = detail;
+    if (control::is_unmeasured(detail)) out["measured"] = false;
+    return out;
+}
+
 json::array gates_json(const std::vector<control::GateResult>& gates) {
     json::array array;
     for (const auto& gate : gates) {
-        array.push_back(
-            json::object{{"gate", control::to_string(gate.gate)}, {"passed", gate.passed}, {"detail", gate.detail}});
+        array.push_back(with_detail({{"gate", control::to_string(gate.gate)}, {"passed", gate.passed}}, gate.detail));
     }
     return array;
 }
@@ -153,7 +160,7 @@ static json::value doubt_json(const std::optional<control::DoubtReport>& doubt) 
 
 json::array to_json(const std::vector<control::Obstacle>& obstacles) {
     json::array out;
-    for (const auto& one : obstacles) out.push_back(json::object{{"gate", one.gate}, {"detail", one.detail}});
+    for (const auto& one : obstacles) out.push_back(with_detail(json::object{{"gate", one.gate}}, one.detail));
     return out;
 }
 
@@ -295,6 +302,8 @@ json::object to_json(const control::ChangeReport& report) {
         if (!report.gates[i].passed) gates[i].as_object()["remedy"] = remedy_of(report.gates[i], report);
     }
     out["gates"] = std::move(gates);
+    if (const auto* gate = control::deciding_gate(report.gates); gate && control::is_unmeasured(*gate))
+        out["awaits"] = control::to_string(gate->gate);
     if (report.dry_run && !report.refusal) out["expect"] = expectation_json({{report.migration, report.situation()}});
     if (report.to == routing::Phase::target_only) out["left_on_source"] = to_json(report.left_on_source);
     if (report.comparison) out["comparison"] = report.comparison->value();

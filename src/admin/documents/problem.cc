@@ -4,6 +4,8 @@
 
 #include <fmt/format.h>
 
+#include "control/model/unmeasured.h"
+
 namespace penumbra::admin {
 
 using control::MoveGate;
@@ -12,6 +14,8 @@ std::string remedy_of(const control::GateResult& closed, const control::ChangeRe
     const auto& migration = change.migration;
     // Roles go to the target unless the operator says otherwise. That would bring back what the target has revoked.
     const auto* const to = routing::primary_of(change.to) == routing::Side::source ? " --to source" : "";
+    if (control::is_unmeasured(closed))
+        return "try again when the cluster answers in time; `penumbra run` and `penumbra reverse` wait for that";
     switch (closed.remedy) {
         case control::Remedy::in_detail:
             return {};
@@ -95,13 +99,13 @@ std::string_view remedy_of(Errc code, const std::vector<std::string>& path) {
 }
 
 std::string remedy_of(const control::ChangeReport& report) {
-    const auto closed = std::ranges::find(report.gates, false, &control::GateResult::passed);
-    if (closed != report.gates.end() && closed->gate == MoveGate::clusters_reachable &&
+    const auto* closed = control::deciding_gate(report.gates);
+    if (closed != nullptr && closed->gate == MoveGate::clusters_reachable && !control::is_unmeasured(*closed) &&
         routing::primary_of(report.from) != routing::primary_of(report.to) &&
         !closed->detail.starts_with(routing::to_string(routing::primary_of(report.to))))
         return fmt::format("{}. If the primary is lost: `penumbra failover {} --to {}`", remedy_of(*closed, report),
                            report.migration, routing::to_string(routing::primary_of(report.to)));
-    return closed == report.gates.end() ? std::string() : remedy_of(*closed, report);
+    return closed == nullptr ? std::string() : remedy_of(*closed, report);
 }
 
 }  // namespace penumbra::admin

@@ -58,13 +58,35 @@ Result<Reply> PhaseStepper::change_phase(const Request& request) {
     return reply;
 }
 
+Result<Reply> PhaseStepper::change_phase_patiently(const Request& request) {
+    const auto& around = session_.around();
+    const auto limit = 10 * around.gate_patience;
+    const auto began = Clock::system().now();
+    for (std::string told;;) {
+        auto reply = change_phase(request);
+        const auto waited = Clock::system().now() - began;
+        if (!reply || !reply->refused() || !find(reply->document, "awaits") || waited >= limit ||
+            jobs_.is_interrupted())
+            return reply;
+        const auto awaited = text(reply->document, "awaits");
+        for (const auto& gate : list(reply->document, "gates")) {
+            if (text(gate, "gate") != awaited || std::exchange(told, awaited) == awaited) continue;
+            session_.err() << fmt::format("penumbra: waiting: {}: {}; trying again for {} s\n", awaited,
+                                          text(gate, "detail"), std::chrono::ceil<Seconds>(limit - waited).count());
+        }
+        // Each attempt costs the slow cluster some requests, so the pauses double.
+        std::this_thread::sleep_for(
+            std::min<Nanos>(std::max<Nanos>(waited, around.poll_interval * 4), around.gate_patience / 2));
+    }
+}
+
 std::optional<Exit> PhaseStepper::step_to(std::string_view phase, const std::string& reason) {
     Request request{
         Method::post, fmt::format("/v1/migrations/{}/switch", http::encode_segment(command_.name)), {{"to", phase}}};
     if (!reason.empty()) request.body["reason"] = reason;
     const auto patient_until = Clock::system().now() + session_.around().gate_patience;
     for (;;) {
-        auto moved = change_phase(request);
+        auto moved = change_phase_patiently(request);
         if (!moved) return session_.unreachable(moved.error(), request.method);
         auto& reply = moved.value();
         if (!reply.refused()) {

@@ -25,6 +25,8 @@ class PhaseStepper {
 
     /// Sends one order. It waits for the verify that `complete` starts.
     Result<Reply> change_phase(const Request& request);
+    /// The same, but it tries again while a gate cannot be measured.
+    Result<Reply> change_phase_patiently(const Request& request);
     /// To target_primary, with a copy and a verify on the way.
     Exit go_forward();
     /// To source_only, one phase at a time.

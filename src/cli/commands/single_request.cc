@@ -153,8 +153,8 @@ Exit run_phase_change(Session& session) {
         if (const auto end = confirm_completion(session, request)) return *end;
     }
     request = session.as_shown(std::move(request));
-    const bool may_complete = command.verb == Verb::complete || command.verb == Verb::switch_;
-    auto sent = may_complete ? PhaseStepper(session).change_phase(request) : session.client().send(request);
+    PhaseStepper stepper(session);
+    auto sent = command.verb == Verb::reverse ? stepper.change_phase_patiently(request) : stepper.change_phase(request);
     REPLY_OR_EXIT(const auto reply, session.accept(std::move(sent), request.method));
     if (command.dry_run) session.expect(member_or_null(reply.document, "expect"));
     return tell_reply(session, reply, [&](const json::value& it) {

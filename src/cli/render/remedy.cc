@@ -29,7 +29,8 @@ std::string remedy_of(const boost::json::value& refusal, const Command& command)
     std::string failover;
     for (const auto& gate : list(refusal, "gates")) {
         if (truth(gate, "passed")) continue;
-        if (text(gate, "gate") == "clusters_reachable") failover = failover_remedy(refusal, name, text(gate, "detail"));
+        if (text(gate, "gate") == "clusters_reachable" && !find(gate, "measured"))
+            failover = failover_remedy(refusal, name, text(gate, "detail"));
         const auto step = text(gate, "remedy");
         // Two gates may ask for the same.
         if (step != "-" && steps.find(step + "\n") == std::string::npos) steps += fmt::format("  {}\n", step);

@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "control/checks/others_rows.h"
+#include "control/model/unmeasured.h"
 #include "control/monitors/clock_watch.h"
 #include "control/readiness/readiness.h"
 #include "sync/rows/schema_check.h"
@@ -25,9 +26,14 @@ struct Answer {
 };
 
 /// The schema too, since a change that was made past us a moment ago has not been told yet.
-Task<Answer> ask(ClusterView* cluster, Deadline by, Nanos allowed_skew) {
+Task<Answer> ask(ClusterView* cluster, Side side, Deadline by, Nanos allowed_skew) {
     auto clock = co_await read_clock(cluster, by);
-    if (!clock) co_return Answer{{clock.error().what}};
+    if (!clock) {
+        const auto& error = clock.error();
+        const bool is_down = error.code == Errc::unavailable && !cluster->is_up();
+        if (is_down || !may_answer_later(error)) co_return Answer{{error.what}};
+        co_return Answer{{without_answer(fmt::format("the {}", routing::to_string(side)), error)}};
+    }
     auto schema = co_await cluster->see_schema(by);
     // A slow answer can show a skew that is not there, and can hide one.
     if (clock.value().uncertainty > allowed_skew / 10) {
@@ -80,15 +86,15 @@ Task<Facts> GateFacts::ask_clusters() {
     Facts facts;
     const auto by = Deadline::in(Shard::here().clock(), options_.probe_timeout);
     std::vector<Task<Answer>> asking;
-    asking.push_back(ask(&surroundings_.source, by, options_.allowed_skew));
-    asking.push_back(ask(&surroundings_.target, by, options_.allowed_skew));
+    asking.push_back(ask(&surroundings_.source, Side::source, by, options_.allowed_skew));
+    asking.push_back(ask(&surroundings_.target, Side::target, by, options_.allowed_skew));
     auto answers = co_await when_all(std::move(asking));
     facts.source = answers[0].cluster;
     facts.target = answers[1].cluster;
     for (const auto side : routing::kSides) {
         if (const auto& schema = answers[static_cast<std::size_t>(side)].schema; !schema)
             facts.schema_differences.push_back(
-                fmt::format("the schema of the {} cannot be read: {}", routing::to_string(side), schema.error().what));
+                without_answer(fmt::format("the {}'s schema", routing::to_string(side)), schema.error()));
     }
     facts.allowed_skew = options_.allowed_skew;
     co_return facts;
@@ -141,7 +147,7 @@ Task<Facts> GateFacts::gather(Migration migration, Move move) {
         facts.schema_differences.insert(facts.schema_differences.begin(), std::make_move_iterator(owed.begin()),
                                         std::make_move_iterator(owed.end()));
     }
-    facts.decided = co_await decide_data_gates(migration, move, facts.source.problem.empty());
+    facts.decided = co_await decide_data_gates(migration, move, facts.source.problem);
     if (move.changes_primary()) {
         Tables tables;
         if (from) tables = sync::tables_in_scope(*from, migration.scope, options_.tenant_column);
@@ -176,7 +182,7 @@ Task<Facts> GateFacts::gather_and_sample(Migration migration, Move move, sync::S
     if (!move.changes_primary() || !all_passed(check_all(move, facts))) co_return facts;
     std::vector<routing::ScopeId> scopes(1, migration.id);
     const auto sampled = co_await proof_.losses.check(std::move(scopes), size, options_.compare_wait);
-    if (!sampled) facts.sample_problem = sampled.error().what;
+    if (!sampled) facts.sample_problem = without_answer("a sample of the rows", sampled.error());
     if (const auto* now = book_.find(migration.id)) {
         facts.verify = now->verify;
         facts.health = health_.of(*now);
@@ -207,15 +213,19 @@ GateResult GateFacts::lifetimes_on(const Migration& migration, Side survivor) co
     return lifetimes_gate(tables, guesses, ended_rows_.of(migration.id));
 }
 
-Task<std::vector<GateResult>> GateFacts::decide_data_gates(Migration migration, Move move, bool source_is_up) {
+Task<std::vector<GateResult>> GateFacts::decide_data_gates(Migration migration, Move move, std::string source_problem) {
     std::vector<GateResult> gates;
+    auto compared = compared_gate(migration, source_problem.empty());
+    if (is_unmeasured(source_problem)) compared = {MoveGate::source_compared, false, std::move(source_problem)};
     gates.push_back(uncompared_table_gate(migration, surroundings_.schemas(), options_.tenant_column)
-                        .value_or(compared_gate(migration, source_is_up)));
+                        .value_or(std::move(compared)));
     if (std::ranges::count(gates_of(move), MoveGate::other_clients) > 0) {
         const auto listed = co_await proof_.clients.check(options_.probe_timeout / 2);
         const auto* latest = book_.find(migration.id);
         auto gate = clients_gate(latest ? latest->sync : migration.sync);
-        if (gate.passed && !listed) gate = {gate.gate, false, listed.error().what + ". Try again", Remedy::in_detail};
+        // A list that times out for long counts as hidden clients, but only its next answer shows whether any exist.
+        if (!listed && (gate.passed || listed.error().code == Errc::timeout))
+            gate = {gate.gate, false, without_answer("the connected clients", listed.error())};
         gates.push_back(std::move(gate));
     }
     const auto target = surroundings_.target.schema();
@@ -244,7 +254,7 @@ Task<std::vector<GateResult>> GateFacts::decide_readiness(Side next_primary, Tab
     }
     // The gate clusters_reachable is closed then, and a forced change must not wait for more probes.
     for (const auto gate : Readiness::kGates)
-        gates.push_back({gate, true, "not checked, because a cluster is unreachable"});
+        gates.push_back({gate, true, "not checked, because a cluster has not answered"});
     co_return gates;
 }
 

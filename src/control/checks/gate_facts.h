@@ -56,7 +56,7 @@ class GateFacts {
     ClientWatch& clients() const { return proof_.clients; }
 
   private:
-    Task<std::vector<GateResult>> decide_data_gates(Migration migration, Move move, bool source_is_up);
+    Task<std::vector<GateResult>> decide_data_gates(Migration migration, Move move, std::string source_problem);
 
     const CoordinatorOptions& options_;
     const Surroundings& surroundings_;

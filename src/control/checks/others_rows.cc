@@ -12,6 +12,7 @@
 #include "control/checks/find_row.h"
 #include "control/model/listing.h"
 #include "control/model/target_objects.h"
+#include "control/model/unmeasured.h"
 #include "control/tenants/key_listing.h"
 #include "control/tenants/key_pager.h"
 #include "cql/protocol/error_message.h"
@@ -351,7 +352,7 @@ Task<std::string> takes_others_rows(const Surroundings* with, const Book* book, 
         return twin != nullptr && migration.scope.names(table) && key_types(table) == key_types(*twin);
     };
     const auto found = co_await find_others_rows(with->sessions, book, columns, is_moved);
-    if (!found) co_return "the target cannot be checked for other people's tenants: " + found.error().what;
+    if (!found) co_return without_answer("other people's tenants on the target", found.error());
     std::vector<std::string> findings;
     if (const auto& rows = found.value()) {
         findings.push_back(fmt::format(
@@ -368,7 +369,7 @@ Task<std::string> takes_others_rows(const Surroundings* with, const Book* book, 
             unclaimed.push_back(std::move(name));
     }
     const auto others = co_await tables_from_elsewhere(with->sessions, std::move(unclaimed));
-    if (!others) co_return "the target cannot be checked for other people's rows: " + others.error().what;
+    if (!others) co_return without_answer("other people's rows on the target", others.error());
     if (!others.value().empty()) {
         findings.push_back(fmt::format(
             "the target has rows in {} that did not come from this source, and a migration would delete them. If they "

@@ -16,6 +16,7 @@
 #include "control/checks/server_versions.h"
 #include "control/model/listing.h"
 #include "control/model/scope_tables.h"
+#include "control/model/unmeasured.h"
 #include "control/readiness/readiness.h"
 #include "control/tenants/column_advice.h"
 #include "cql/names/renamed_text.h"
@@ -120,6 +121,7 @@ Moving moving_tables(const cql::Schema& schema, const Migrations& migrations, co
 /// What came of asking for a row of each table that the cluster has.
 struct Reading {
     std::size_t read = 0, unseen = 0;
+    Error why_unseen{Errc::timeout, "no time was left"};
     std::vector<std::string> refused;
     bool unauthorized = false;  ///< one was refused for want of a right
 };
@@ -139,8 +141,9 @@ Task<Reading> read_each(ClusterView* cluster, const std::vector<const cql::Table
         const auto found = co_await cluster->find_row(std::move(question), by);
         if (found) {
             ++reading.read;
-        } else if (found.error().code == Errc::timeout) {
+        } else if (may_answer_later(found.error())) {
             ++reading.unseen;
+            reading.why_unseen = found.error();
         } else {
             const auto& error = found.error();
             reading.unauthorized |= cql::has_code(error, cql::ErrorCode::unauthorized);
@@ -190,10 +193,13 @@ Task<Finding> about_rights(std::string about, ClusterView* cluster, const Moving
     }
     if (!rows.refused.empty()) co_return Finding{std::move(about), Verdict::problem, some_of(rows.refused)};
     if (rows.unseen > 0) {
-        co_return Finding{std::move(about), Verdict::advice,
-                          fmt::format("{} tables can be read, and the reads of {} timed out", rows.read, rows.unseen)};
+        co_return Finding{
+            std::move(about), Verdict::advice,
+            without_answer(fmt::format("{} of {} tables", rows.unseen, rows.read + rows.unseen), rows.why_unseen)};
     }
     if (!own) {
+        if (may_answer_later(own.error()))
+            co_return Finding{std::move(about), Verdict::advice, without_answer("the permissions", own.error())};
         co_return Finding{std::move(about), Verdict::advice,
                           fmt::format("{} can be read; other permissions could not be checked: {}",
                                       all_tables(rows.read), own.error().what)};
@@ -231,7 +237,7 @@ std::vector<std::string> unclaimed_tables(const cql::Schema& source, const Migra
 
 Finding about_statements(std::vector<proxy::RefusedText> refused, routing::Side next_primary, const GateResult& gate) {
     // The gate knows whether the limit behind a refusal still holds.
-    if (gate.passed)
+    if (gate.passed || is_unmeasured(gate))
         std::erase_if(refused, [&](const auto& one) { return one.by == next_primary && is_about_limit(one.error); });
     if (refused.empty() && !gate.passed) return about_gate("statements", gate);
     if (refused.empty()) return {"statements", Verdict::good, "no statement was seen that only one cluster accepts"};
@@ -240,7 +246,8 @@ Finding about_statements(std::vector<proxy::RefusedText> refused, routing::Side 
     for (const auto& one : refused)
         said.push_back(fmt::format("the {} refuses `{}` ({})", routing::to_string(one.by), one.shape, one.error));
     return {"statements", Verdict::problem,
-            "applications would get errors after a switch: " + some_of(said) + (gate.passed ? "" : ". " + gate.detail)};
+            "applications would get errors after a switch: " + some_of(said) +
+                (gate.passed || is_unmeasured(gate) ? "" : ". " + gate.detail)};
 }
 
 Task<std::vector<Finding>> Preflight::advise_on_clusters() {
@@ -266,9 +273,8 @@ Task<std::vector<Finding>> Preflight::advise_on_clusters() {
     const auto sessions = options_.default_phase == routing::Phase::source_only ? surroundings_.sessions : Sessions();
     const auto by = Deadline::in(Shard::here().clock(), options_.probe_timeout);
     const auto held = co_await others_tables(sessions, &book_, options_.tenant_column, target, by);
-    advise("target_contents",
-           held ? target_advice(*source, held.value())
-                : std::vector{"the target cannot be checked for other people's rows: " + held.error().what});
+    advise("target_contents", held ? target_advice(*source, held.value())
+                                   : std::vector{without_answer("other people's rows on the target", held.error())});
     co_return findings;
 }
 
@@ -343,7 +349,7 @@ Task<std::vector<Finding>> Preflight::run(std::optional<routing::Side> retired) 
         const auto limits =
             co_await surroundings_.readiness->compare_limits(next_primary, used_names(moving.now), soon);
         if (!limits) {
-            findings.push_back({"limits", Verdict::advice, "the settings cannot be read: " + limits.error().what});
+            findings.push_back({"limits", Verdict::advice, without_answer("the servers' settings", limits.error())});
         } else if (!limits.value().empty()) {
             findings.push_back({"limits", Verdict::advice,
                                 fmt::format("the {} is stricter: {}", routing::to_string(next_primary),
@@ -359,7 +365,11 @@ Task<std::vector<Finding>> Preflight::run(std::optional<routing::Side> retired) 
     const auto clients = co_await facts_.clients().read(Nanos(0), options_.probe_timeout);
     const auto unexpected = unexpected_clients(clients, options_.expected_clients);
     findings.push_back({"other_clients", Verdict::good, clients_gate({}).detail});
-    if (!unexpected.empty()) {
+    if (const auto slow = std::ranges::find(clients, true, &cluster::OtherClients::is_slow);
+        slow != clients.end() && facts.both_answer()) {
+        findings.back().verdict = Verdict::advice;
+        findings.back().detail = without_answer("the connected clients", {Errc::timeout, slow->problem});
+    } else if (!unexpected.empty()) {
         findings.back().verdict = Verdict::advice;
         findings.back().detail = fmt::format(
             "clients that bypass Penumbra: {}. Before a switch, point writers at Penumbra, and add the others to "

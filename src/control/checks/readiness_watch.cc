@@ -64,7 +64,7 @@ void keep_verdict(MoveGate gate, const Takeover& before, bool keeps_open, Takeov
     if (closed == now.obstacles.end()) return;
     const auto earlier = std::ranges::find(before.obstacles, to_string(gate), &Obstacle::gate);
     if (earlier != before.obstacles.end()) {
-        *closed = *earlier;
+        if (!is_unmeasured(earlier->detail)) *closed = *earlier;
     } else if (keeps_open) {
         now.obstacles.erase(closed);
     }
@@ -163,9 +163,13 @@ Task<bool> ReadinessWatch::pass() {
         takeovers_.replace({});
         co_return true;
     }
-    if (!with_.source.is_up() || !with_.target.is_up()) co_return false;
+    if (!with_.source.is_up() || !with_.target.is_up()) {
+        slow_since_ = {};
+        co_return false;
+    }
     const auto clusters = co_await facts_.ask_clusters();
     const auto schemas = with_.schemas();
+    note_slowness(clusters);
     if (!clusters.source.ahead || !clusters.target.ahead || !schemas[0] || !schemas[1]) co_return false;
     const Schemas whole{adjuster_.whole_schema(Side::source), adjuster_.whole_schema(Side::target)};
     co_await groups_.update(schemas, whole);
@@ -184,6 +188,33 @@ Task<bool> ReadinessWatch::pass() {
     assessed_ = seen_;
     takeovers_.replace(std::move(all));
     co_return true;
+}
+
+void ReadinessWatch::note_slowness(const Facts& clusters) {
+    const auto now = Shard::here().now();
+    for (const auto side : routing::kSides) {
+        auto& since = slow_since_[static_cast<std::size_t>(side)];
+        // A dying primary must not keep its own failover from happening.
+        const bool is_slow_alone =
+            is_unmeasured(clusters.cluster(side).problem) && clusters.cluster(routing::other(side)).ahead;
+        since = is_slow_alone ? std::optional(since.value_or(now)) : std::nullopt;
+    }
+    const auto gate = check(MoveGate::clusters_reachable, {}, clusters);
+    if (!is_unmeasured(gate)) return;
+    const Obstacle obstacle{std::string(to_string(gate.gate)), gate.detail};
+    for (const auto& [id, migration] : book_.all()) {
+        const auto last = takeovers_.last(id);
+        if (!routing::is_shadowed(migration.phase) || is_outdated(last, migration)) continue;
+        auto noted = *last;
+        std::erase_if(noted.notes, [](const std::string& one) { return is_unmeasured(one); });
+        const auto& since = slow_since_[static_cast<std::size_t>(routing::other(routing::primary_of(migration.phase)))];
+        if (!since || now - *since < kToleratedFailures * kInterval) {
+            noted.notes.push_back(gate.detail);
+        } else if (!std::ranges::contains(noted.obstacles, obstacle.gate, &Obstacle::gate)) {
+            noted.obstacles.push_back(obstacle);
+        }
+        if (noted != *last) takeovers_.replace(id, std::make_shared<const Takeover>(std::move(noted)));
+    }
 }
 
 std::uint64_t ReadinessWatch::failures() const {
@@ -208,8 +239,9 @@ Task<ReadinessWatch::Findings> ReadinessWatch::ask_shadow(Side shadow) {
     findings.keeps_open_gates = has_primary_failed || failed <= kToleratedFailures;
     if (findings.is_incomplete) {
         const auto side = has_primary_failed ? routing::other(shadow) : shadow;
-        findings.notes.push_back(fmt::format("the last check of users and statements is incomplete on the {}: {}",
-                                             routing::to_string(side), with_.readiness->answers(side).last_failure()));
+        findings.notes.push_back(
+            without_answer(fmt::format("the users and statements on the {}", routing::to_string(side)),
+                           with_.readiness->answers(side).last_failure()));
     }
     // These count for no gate until they are used, and may be the operators' own.
     std::vector<std::string> problems;
@@ -240,7 +272,7 @@ Task<void> ReadinessWatch::judge(Groups groups, Findings* findings) {
     }
     std::erase_if(gates, [](const GateResult& gate) { return gate.passed; });
     for (auto& gate : gates) {
-        if (gate.gate == MoveGate::users_ready && gate.remedy == Remedy::usual && failures() == before)
+        if (gate.gate == MoveGate::users_ready && gate.remedy == Remedy::usual && !is_unmeasured(gate))
             gate.detail += ". " + roles_copy_to(findings->shadow);
     }
     for (const auto* group : groups) findings->gates[group] = gates;

@@ -3,6 +3,7 @@
 #include <array>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <set>
 #include <span>
 #include <string>
@@ -60,8 +61,10 @@ class ReadinessWatch {
     void close_gates(const Migration& migration, const std::array<Tables, 2>& observed,
                      const sync::Observations::Seen& seen);
     bool has_outdated() const;
-    /// Returns false, and changes nothing, unless both clusters answer.
+    /// Returns false, and keeps the last verdicts, unless both clusters answer.
     Task<bool> pass();
+    /// Adds a cluster that is up and does not answer to the last assessments. A shadow that stays so is an obstacle.
+    void note_slowness(const Facts& clusters);
     Task<Findings> ask_shadow(routing::Side shadow);
     Task<void> judge(Groups groups, Findings* findings);
     std::uint64_t failures() const;
@@ -81,6 +84,7 @@ class ReadinessWatch {
     std::set<proxy::UsedTable> observed_;    ///< the tables of `seen_` that may close a gate
     sync::Observations::Seen assessed_;      ///< those that the last assessments include
     std::array<int, 2> failed_passes_ = {};  ///< in a row, by the shadow that gave no verdict
+    std::array<std::optional<SteadyTime>, 2> slow_since_ = {};  ///< by Side
     std::uint64_t passes_begun_ = 0;
     std::uint64_t last_pass_ = 0;    ///< the number of the last one that has ended
     std::uint64_t wanted_pass_ = 0;  ///< by refresh()

@@ -9,6 +9,7 @@
 #include "base/inject.h"
 #include "control/checks/scope_rows.h"
 #include "control/model/ownership.h"
+#include "control/model/unmeasured.h"
 #include "sync/evidence/recent_writes.h"
 
 namespace penumbra::control {
@@ -72,7 +73,11 @@ void FencedChange::step(std::string_view name) {
 Task<Status> FencedChange::change_alone(ScopeId scope, Move move, bool force, ChangeReport* report) {
     const std::vector<ScopeId> changing(1, scope);
     using enum RecordKeeper::Urgency;
-    AWAIT_VALUE(const auto announced, record_.announce(changing, move.to, force ? forced : planned));
+    const auto announced = co_await record_.announce(changing, move.to, force ? forced : planned);
+    if (!announced && !force && may_answer_later(announced.error()))
+        report->gates.insert(report->gates.begin(),
+                             {MoveGate::record, false, without_answer("the record", announced.error())});
+    if (!announced) co_return fail(announced.error());
     if (move.begins_shadowing()) co_await outwait_earlier_shadowing(scope);
     SwitchDrain drain(options_, surroundings_, stop_, scope, move, force);
     const auto is_overtaken = [&] {
@@ -185,7 +190,7 @@ Task<Status> FencedChange::carry_out(ScopeId scope, Move move, bool force, Switc
     // A client may rename a tenant column only before shadowing begins, so the two must not overlap.
     std::optional<schema::SchemaTurns::Turn> schema_turn;
     if (move.begins_shadowing() && !force) {
-        schema_turn = co_await surroundings_.schema_turns->take(Deadline::in(clock, options_.settle_timeout));
+        schema_turn = co_await surroundings_.schema_turns->take_next(Deadline::in(clock, options_.settle_timeout));
         if (!schema_turn && surroundings_.others) surroundings_.others->withdraw(scope);
         if (!schema_turn)
             co_return fail(Errc::timeout, "a schema change did not finish in time; nothing changed, so try again");

@@ -9,6 +9,7 @@
 #include "control/checks/schema_notes.h"
 #include "control/model/data_gates.h"
 #include "control/model/refusals.h"
+#include "control/model/unmeasured.h"
 
 namespace penumbra::control {
 
@@ -17,10 +18,8 @@ using routing::Phase;
 namespace {
 
 std::string first_closed(const std::vector<GateResult>& gates) {
-    for (const auto& gate : gates) {
-        if (!gate.passed) return fmt::format("{}: {}", to_string(gate.gate), gate.detail);
-    }
-    return {};
+    const auto* gate = deciding_gate(gates);
+    return gate != nullptr ? fmt::format("{}: {}", to_string(gate->gate), gate->detail) : std::string();
 }
 
 /// Whether a way back to the source waits only for the repair that Penumbra runs by itself.

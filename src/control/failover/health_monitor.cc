@@ -6,6 +6,7 @@
 
 #include "control/model/data_gates.h"
 #include "control/model/lifetimes.h"
+#include "control/model/unmeasured.h"
 #include "control/model/workflow.h"
 #include "control/record/record_watch.h"
 #include "sync/pending/at_risk_log.h"
@@ -24,6 +25,15 @@ TakeoverPtr with_bypass(TakeoverPtr assessed, const SyncRecord& record) {
     if (std::ranges::none_of(record.bypasses, &Bypass::is_connected)) return assessed;
     auto gate = clients_gate(record);
     auto takeover = assessed ? *assessed : Takeover();
+    // A cluster that is too slow to list its clients gives no reason to change expected-clients.
+    const auto is_slow = [](const std::string& detail) { return is_unmeasured(detail); };
+    const auto is_hidden = [&record](routing::Side side) {
+        return record.bypass_of(side).clients.contains(hidden_clients_of(side));
+    };
+    if (std::ranges::any_of(routing::kSides, is_hidden) &&
+        (std::ranges::any_of(takeover.notes, is_slow) ||
+         std::ranges::any_of(takeover.obstacles, is_slow, &Obstacle::detail)))
+        gate.detail = without_answer("the connected clients", {Errc::timeout, "a cluster is too slow to list them"});
     takeover.obstacles.push_back({std::string(to_string(gate.gate)), std::move(gate.detail)});
     return std::make_shared<const Takeover>(std::move(takeover));
 }

@@ -8,6 +8,7 @@
 #include "base/enum_names.h"
 #include "base/inject.h"
 #include "control/model/listing.h"
+#include "control/model/unmeasured.h"
 
 namespace penumbra::control {
 
@@ -160,6 +161,12 @@ GateResult lost_writes(MoveGate gate, const Move& move, const Facts& facts) {
         primary == Side::source ? Remedy::fail_over_to_target : Remedy::fail_over_to_source);
 }
 
+GateResult unreachable_gate(MoveGate gate, Side side, const Facts& facts) {
+    const auto& problem = facts.cluster(side).problem;
+    if (is_unmeasured(problem)) return result(gate, false, problem);
+    return result(gate, false, fmt::format("{}: {}", routing::to_string(side), problem));
+}
+
 std::string millis(Nanos duration) {
     return fmt::format("{:.0f} ms", std::chrono::duration<double, std::milli>(duration).count());
 }
@@ -167,6 +174,7 @@ std::string millis(Nanos duration) {
 GateResult check_clocks(const Facts& facts) {
     const auto apart = [&](std::string_view name, const Facts::Cluster& cluster) -> std::string {
         const auto& ahead = cluster.ahead;
+        if (is_unmeasured(cluster.problem)) return cluster.problem;
         if (!ahead) return fmt::format("the clock of the {} is not known", name);
         const auto size = *ahead < Nanos(0) ? -*ahead : *ahead;
         if (size <= facts.allowed_skew + cluster.uncertainty) return {};
@@ -217,11 +225,12 @@ GateResult check_in_step(const Move& move, const Facts& facts) {
                       "an unacknowledged write may be on only one cluster; Penumbra verifies and repairs the migration "
                       "automatically",
                       repair);
+    if (is_unmeasured(facts.sample_problem)) return result(MoveGate::in_step, false, facts.sample_problem);
     if (!facts.sample_problem.empty())
-        return result(MoveGate::in_step, false,
-                      fmt::format("the sample of the rows is incomplete: {}. Try again. If that lasts, set "
-                                  "verify.sample-period to 0s, which turns the samples off",
-                                  facts.sample_problem));
+        return result(
+            MoveGate::in_step, false,
+            facts.sample_problem + ". If that lasts, set verify.sample-period to 0s, which turns the samples off",
+            Remedy::in_detail);
     if (!facts.health.is_whole)
         return result(MoveGate::in_step, true, fmt::format("not checked, because the {} is not verified", cluster));
     return result(MoveGate::in_step, true,
@@ -299,14 +308,21 @@ GateResult check(MoveGate gate, const Move& move, const Facts& facts) {
     const auto creditor = move.creditor() ? routing::to_string(*move.creditor()) : std::string_view("nobody");
     switch (gate) {
         case MoveGate::clusters_reachable: {
-            if (!facts.source.problem.empty()) return result(gate, false, "source: " + facts.source.problem);
-            if (!facts.target.problem.empty()) return result(gate, false, "target: " + facts.target.problem);
-            return result(gate, true, "source and target are reachable");
+            if (facts.both_answer()) return result(gate, true, "source and target are reachable");
+            // A cluster that is down counts more than one that is slow.
+            const bool is_target_worse =
+                facts.source.problem.empty() || (is_unmeasured(facts.source.problem) && !facts.target.problem.empty() &&
+                                                 !is_unmeasured(facts.target.problem));
+            return unreachable_gate(gate, is_target_worse ? Side::target : Side::source, facts);
         }
         case MoveGate::target_reachable:
-            if (!facts.target.problem.empty()) return result(gate, false, "target: " + facts.target.problem);
+            if (!facts.target.problem.empty()) return unreachable_gate(gate, Side::target, facts);
             return result(gate, true, "the target is reachable");
         case MoveGate::schemas_agree:
+            // The other differences may be those of an outdated schema then.
+            for (const auto& difference : facts.schema_differences) {
+                if (is_unmeasured(difference)) return result(gate, false, difference);
+            }
             if (!facts.schema_differences.empty()) return result(gate, false, first_items(facts.schema_differences, 1));
             return result(gate, true, "every table in scope has the same schema on both clusters");
         case MoveGate::clocks_agree:
@@ -375,7 +391,7 @@ std::vector<GateResult> check_all(const Move& move, const Facts& facts) {
     for (const auto gate : gates_of(move)) {
         // Each move with clocks_agree also has clusters_reachable, which names the cause.
         results.push_back(gate == MoveGate::clocks_agree && !facts.both_answer()
-                              ? result(gate, true, "not checked, because a cluster is unreachable")
+                              ? result(gate, true, "not checked, because a cluster has not answered")
                               : check(gate, move, facts));
     }
     return results;

@@ -60,8 +60,8 @@ Task<Status> ClientWatch::check_side(routing::Side side, Nanos timeout) {
     const auto answer = co_await read_side(side, Nanos(0), timeout);
     if (answer.gap < cluster::OtherClients::Gap::datacenter || is_expected(hidden_clients_of(side), expected_))
         co_return ok();
-    co_return fail(Errc::unavailable,
-                   fmt::format("the clients of the {} are unknown: {}", routing::to_string(side), answer.problem));
+    co_return fail(answer.is_slow ? Errc::timeout : Errc::unavailable,
+                   fmt::format("on the {}, {}", routing::to_string(side), answer.problem));
 }
 
 Task<Status> ClientWatch::check(Nanos timeout) {

@@ -212,6 +212,11 @@ Task<std::vector<std::string>> Guardrails::refusals_of(const proxy::Usage::Snaps
         problems.push_back(
             fmt::format("the {}'s {}", routing::to_string(side_), describe_refusal(settings, *guardrail, *demand)));
     }
+    // Either answer may have excused these requests.
+    for (const auto* error : {own ? nullptr : &own.error(), current ? nullptr : &current.error()}) {
+        if (!problems.empty() && error != nullptr && may_answer_later(*error))
+            problems = {without_answer("the guardrails", *error)};
+    }
     co_return problems;
 }
 
@@ -219,9 +224,9 @@ Task<GateResult> Guardrails::judge(proxy::Usage::Snapshot* used, const UserGate*
     if (used->demands.empty() && used->incidents.empty()) co_return GateResult{MoveGate::statements_ready, true, {}};
     const auto refreshed = co_await refresh(by);
     if (!refreshed) {
-        co_return GateResult{MoveGate::statements_ready, false,
-                             fmt::format("the guardrails of the {} were not checked: {}", routing::to_string(side_),
-                                         refreshed.error().what)};
+        co_return GateResult{
+            MoveGate::statements_ready, false,
+            without_answer(fmt::format("the {}'s guardrails", routing::to_string(side_)), refreshed.error())};
     }
     std::erase_if(used->incidents, [this](const auto& incident) { return is_lifted(incident); });
     auto problems = co_await refusals_of(used, users, by);

@@ -37,9 +37,7 @@ void IndexGate::take_answers(Derived kind, const std::vector<NodeBuilds>& nodes,
                                ? fmt::format("the {} needs GRANT SELECT ON TABLE system.{} TO {}",
                                              routing::to_string(side_), cql::quote_identifier(build_table(kind)),
                                              cql::quote_identifier(next_.own_user()))
-                               : fmt::format("{} did not report its index and view builds: {}. If it has left the "
-                                             "ring, delete its rows from the tables of peers",
-                                             node.node, error.what));
+                               : without_answer("the index and view builds of " + node.node, error));
             if (node.is_local) std::erase_if(objects, [&](const Object& one) { return std::get<0>(one) == kind; });
             continue;
         }

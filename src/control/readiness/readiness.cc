@@ -21,7 +21,7 @@ proxy::Logins Readiness::logins_by_name(const std::string& user) const {
 Task<GateResult> Readiness::judge_new_rights(routing::Side next_primary, std::set<proxy::UsedTable> tables,
                                              Deadline by) {
     const auto read = co_await rights_.read_both(by);
-    if (!read) co_return GateResult{MoveGate::users_ready, false, "new rights were not checked: " + read.error().what};
+    if (!read) co_return GateResult{MoveGate::users_ready, false, without_answer("new rights", read.error())};
     auto findings = rights_.compare(next_primary, std::move(tables)).value();
     if (findings.gained.empty()) co_return GateResult{MoveGate::users_ready, true, std::move(findings.advice)};
     co_return GateResult{MoveGate::users_ready, false, describe(findings.gained), Remedy::decide_rights};
@@ -80,6 +80,12 @@ Task<std::vector<GateResult>> Readiness::judge_again(routing::Side next_primary,
                                                      Deadline::in(clock, timeout));
     }
     add_verdict(results[1], guardrails);
+    // Only the missing answer shows whether the cause of such an incident still exists.
+    for (const auto& [kind, answer] : {std::pair(proxy::Incident::Kind::refused, guardrails),
+                                       std::pair(proxy::Incident::Kind::forbidden, results[0])}) {
+        const auto is_of_kind = [wanted = kind](const auto& one) { return one.kind == wanted; };
+        if (is_unmeasured(answer) && std::erase_if(used.incidents, is_of_kind) > 0) add_verdict(results[1], answer);
+    }
     add_verdict(results[1],
                 levels_gate(next_primary, probe(next_primary), probe(routing::other(next_primary)), used.demands));
     add_incidents(results[1], used.incidents, next_primary);

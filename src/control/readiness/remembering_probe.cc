@@ -15,7 +15,7 @@ Task<Result<Value>> RememberingProbe::recall(std::map<Key, Result<Value>> Answer
     if (answer || is_denied) known.emplace(std::move(key), answer);
     if (!answer) {
         ++(is_denied ? denials_ : failures_);
-        last_failure_ = answer.error().what;
+        last_failure_ = answer.error();
     }
     co_return answer;
 }

@@ -27,7 +27,7 @@ class RememberingProbe final : public ClusterProbe {
     /// How many requests got no verdict, and the error of the last one. A denial counts only as that.
     std::uint64_t failures() const { return failures_; }
     std::uint64_t denials() const { return denials_; }
-    const std::string& last_failure() const { return last_failure_; }
+    const Error& last_failure() const { return last_failure_; }
 
     cql::SchemaPtr schema() const override { return cluster_.schema(); }
     std::string own_user() const override { return cluster_.own_user(); }
@@ -59,7 +59,7 @@ class RememberingProbe final : public ClusterProbe {
     SteadyTime since_ = SteadyTime::min();
     std::uint64_t failures_ = 0;
     std::uint64_t denials_ = 0;
-    std::string last_failure_;
+    Error last_failure_;
 };
 
 }  // namespace penumbra::control

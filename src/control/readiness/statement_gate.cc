@@ -1,5 +1,7 @@
 #include "control/readiness/statement_gate.h"
 
+#include <map>
+
 #include "base/capacities.h"
 #include "base/redact.h"
 #include "control/readiness/probe_window.h"
@@ -21,13 +23,16 @@ Task<std::string> StatementGate::problem_of(proxy::UsedStatementPtr statement, D
     if (side_ == routing::Side::target && current_schema && ignores_condition(*statement, *current_schema, *schema))
         co_return fmt::format("the {} ignores the condition of `{}`", cluster, cql::shape(statement->text));
     const auto there = co_await next_.prepare(statement->text, by);
-    if (!there) co_return fmt::format("the {} did not prepare all statements: {}", cluster, there.error().what);
+    if (!there) co_return without_answer(fmt::format("the statements on the {}", cluster), there.error());
     if (there.value().empty()) {
         if (schema == schema_ && guardrails == guardrails_) accepted_.insert(statement);
         co_return std::string();
     }
     // What the current primary refuses as well, such as a dropped column, is no loss of the switch.
     const auto here = co_await current_.prepare(statement->text, by);
+    if (!here && may_answer_later(here.error()))
+        co_return without_answer(fmt::format("the statements on the {}", routing::to_string(routing::other(side_))),
+                                 here.error());
     if (here && !here.value().empty()) co_return std::string();
     // A syntax error ends with an excerpt of the text.
     const auto reason = without_values(there.value().substr(0, there.value().find(" (...")));
@@ -37,7 +42,16 @@ Task<std::string> StatementGate::problem_of(proxy::UsedStatementPtr statement, D
 Task<GateResult> StatementGate::judge(std::vector<proxy::UsedStatementPtr> statements, std::uint64_t guardrails,
                                       Deadline by) {
     const auto schema = next_.schema();
-    if (schema != schema_ || guardrails != guardrails_) accepted_.clear();
+    if (!schema || !schema_ || guardrails != guardrails_) {
+        accepted_.clear();
+    } else if (schema != schema_) {
+        std::map<std::string, bool> has_changed;
+        std::erase_if(accepted_, [&](const auto& one) {
+            const auto [known, is_new] = has_changed.try_emplace(one->table.first);
+            if (is_new) known->second = !schema->has_same_keyspace(*schema_, known->first);
+            return known->second;
+        });
+    }
     // The Usage has dropped a statement that has no other owner.
     if (accepted_.size() > capacities().statement_shapes)
         std::erase_if(accepted_, [](const auto& one) { return one.use_count() == 1; });

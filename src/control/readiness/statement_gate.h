@@ -15,7 +15,7 @@ namespace penumbra::control {
 bool ignores_condition(const proxy::UsedStatement& statement, const cql::Schema& source, const cql::Schema& target);
 
 /// The gate statements_ready for switches to one cluster. It prepares each statement shape there, once for each version
-/// of that cluster's schema and guardrails. Control shard.
+/// of its keyspace and of the cluster's guardrails. Control shard.
 class StatementGate {
   public:
     static constexpr std::size_t kAtOnce = 32;

@@ -27,7 +27,7 @@ std::vector<std::string> gap_problems(const std::vector<proxy::UsageGap>& gaps, 
 
 void close_for_gaps(GateResult& gate, std::vector<std::string> problems, std::string_view remedy) {
     auto further = gate_with(gate.gate, std::move(problems), remedy, {});
-    if (gate.passed) further.remedy = Remedy::await_window;
+    if (gate.passed || is_unmeasured(gate)) further.remedy = Remedy::await_window;
     add_verdict(gate, further);
 }
 

@@ -78,7 +78,7 @@ Task<std::vector<std::string>> UserGate::problems_of(const proxy::Usage::User* u
     outdated_.erase(user->id);
     if (!there) {
         problems.push_back(
-            fmt::format("the login of {} on the {} was not checked: {}", login->user, cluster, there.error().what));
+            without_answer(fmt::format("the login of {} on the {}", login->user, cluster), there.error()));
         co_return problems;
     }
     const auto now = Shard::here().clock().now();
@@ -91,6 +91,12 @@ Task<std::vector<std::string>> UserGate::problems_of(const proxy::Usage::User* u
     LoginProbe here{true, std::nullopt};
     if (const auto& current_login = login_of(*user, routing::other(side_))) {
         const auto answer = co_await try_user(current_, current_login, by);
+        if (!answer && may_answer_later(answer.error())) {
+            problems.push_back(without_answer(fmt::format("the login of {} on the {}", current_login->user,
+                                                          routing::to_string(routing::other(side_))),
+                                              answer.error()));
+            co_return problems;
+        }
         if (answer) here = answer.value();
     }
     if (!here.is_accepted) {
@@ -125,8 +131,7 @@ Task<std::vector<std::string>> UserGate::lost_restrictions(const proxy::Usage::U
     if (!login) co_return problems;
     const auto here = co_await try_user(current_, login, by);
     if (!here) {
-        problems.push_back(
-            fmt::format("the DSE restrictions of {} were not checked: {}", login->user, here.error().what));
+        problems.push_back(without_answer("the DSE restrictions of " + login->user, here.error()));
     } else if (here.value().rights) {
         for (const auto& restriction : here.value().rights->given.restrictions())
             problems.push_back(fmt::format("DSE restricts {} for {}, and the {} cannot. Replace that by plain grants",
@@ -160,7 +165,7 @@ Task<GateResult> UserGate::judge(std::vector<proxy::Usage::User> users, Deadline
         const auto found = co_await window.run(std::move(tries));
         for (const auto& some : found) problems.insert(problems.end(), some.begin(), some.end());
     }
-    const bool are_roles_ready = problems.empty();
+    const bool lacks_no_role = std::ranges::all_of(problems, [](const auto& one) { return is_unmeasured(one); });
     for (const auto* user : to_try) {
         if (change == Change::failover || !outdated_.contains(user->id)) continue;
         problems.push_back(fmt::format(
@@ -183,9 +188,9 @@ Task<GateResult> UserGate::judge(std::vector<proxy::Usage::User> users, Deadline
     if (std::ranges::any_of(problems, [](const auto& one) { return one.find(kCannotLogIn) != std::string::npos; }))
         remedy += fmt::format(", but no passwords: `penumbra roles copy --to {} --overwrite-passwords` copies those",
                               cluster);
-    if (are_roles_ready) remedy = "Restart them with the new password. The gate opens within a minute";
+    if (lacks_no_role) remedy = "Restart them with the new password. The gate opens within a minute";
     auto gate = gate_with(MoveGate::users_ready, std::move(problems), remedy, std::move(detail));
-    if (are_roles_ready && !gate.passed) gate.remedy = Remedy::in_detail;
+    if (lacks_no_role && !gate.passed) gate.remedy = Remedy::in_detail;
     co_return gate;
 }
 

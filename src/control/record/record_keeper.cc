@@ -7,6 +7,7 @@
 
 #include "control/model/data_gates.h"
 #include "control/model/listing.h"
+#include "control/model/unmeasured.h"
 
 namespace penumbra::control {
 
@@ -359,10 +360,12 @@ Task<std::optional<GateResult>> RecordKeeper::closed_gate(routing::Scope scope, 
         if (watch.table(side).cluster().is_down() || with_.book.cluster(side).is_retired ||
             (move.ends_shadowing() && side == Side::source))
             continue;
+        if (const auto& why = watch.view(side).read_problem; is_unmeasured(why)) co_return closed(why);
         if (auto why = watch.problem(side); !why.empty()) co_return closed(std::move(why));
         if (!can_write(side))
-            co_return closed(fmt::format("{} has not been read on the {} yet; try again", watch.table(side).name(),
-                                         routing::to_string(side)));
+            co_return closed(
+                without_answer(fmt::format("{} on the {}", watch.table(side).name(), routing::to_string(side)),
+                               {Errc::unavailable, "it has not been read yet"}));
     }
     co_return std::nullopt;
 }

@@ -8,6 +8,7 @@
 
 #include "base/inject.h"
 #include "control/model/listing.h"
+#include "control/model/unmeasured.h"
 #include "cql/protocol/error_message.h"
 
 namespace penumbra::control {
@@ -125,6 +126,7 @@ Task<void> RecordWatch::create(Side side) {
     if (site.view.is_missing && !site.table.cluster().is_down()) {
         const auto made = co_await site.table.create();
         auto problem = made ? "" : "the table cannot be created: " + made.error().what;
+        if (!made && may_answer_later(made.error())) problem = without_answer(site.table.name(), made.error());
         if (!made && problem != site.view.read_problem)
             log_.warn("cannot create the record's table", {kv("cluster", side), kv("error", made.error())});
         site.view.read_problem = std::move(problem);
@@ -173,7 +175,7 @@ Task<void> RecordWatch::read(Side side) {
     if (!may_pass || !cluster.has_responding_node()) site.failing_since.reset();
     if (may_pass && cluster.has_responding_node() && !site.failing_since) site.failing_since = now;
     const bool gives_up = site.failing_since && now - *site.failing_since >= kHeartbeatLifetime;
-    if (gives_up) seen.read_problem = done.error().what;
+    if (gives_up) seen.read_problem = without_answer(site.table.name(), done.error());
     if (!done && !site.failing_since) seen.index.heartbeats.clear();
     if (gives_up) seen.index.heartbeats.clear();
 

@@ -5,6 +5,8 @@
 
 #include <fmt/format.h>
 
+#include "control/model/unmeasured.h"
+
 namespace penumbra::control {
 
 namespace {
@@ -83,6 +85,8 @@ Task<std::string> Soak::check_member(std::string name) {
     const auto looked = co_await coordinator_.change(std::move(order));
     const auto now = Shard::here().clock().now();
     for (const auto& gate : looked.gates) {
+        // A gate that could not be measured shows no fault of this wave, and the next wave waits for it.
+        if (is_unmeasured(gate)) continue;
         auto& history = gates_[{name, gate.gate}];
         if (gate.passed) history = {true, std::nullopt};
         // An operator may verify meanwhile, and a later step opens what was closed from the start.

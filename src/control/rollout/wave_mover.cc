@@ -7,16 +7,15 @@
 #include <fmt/format.h>
 
 #include "config/codec.h"
+#include "control/model/unmeasured.h"
 #include "sync/rows/schema_check.h"
 
 namespace penumbra::control {
 
 namespace {
 
-const GateResult* closed_gate(const ChangeReport& report) {
-    const auto found = std::ranges::find(report.gates, false, &GateResult::passed);
-    return found == report.gates.end() ? nullptr : &*found;
-}
+/// In units of RolloutTiming::patience. A cluster that is slow for longer needs an operator, who may have left.
+constexpr int kMeasurementPatience = 10;
 
 /// The job that is due before the next change. A shadow in shadow_sync is a standby, so that goal requires proof.
 std::optional<JobKind> job_before(const GateResult* gate, const Health& health, bool needs_proof, bool is_preloaded) {
@@ -33,7 +32,7 @@ std::optional<JobKind> job_before(const GateResult* gate, const Health& health, 
 
 bool opens_unaided(const GateResult& gate) {
     return gate.gate == MoveGate::journal_drained || gate.gate == MoveGate::no_job_running ||
-           gate.gate == MoveGate::indexes_built;
+           (gate.gate == MoveGate::indexes_built && !is_unmeasured(gate));
 }
 
 /// Empty if the job has done its work.
@@ -115,6 +114,32 @@ bool WaveMover::wait(WaveMember& member, const std::string& why, bool is_endless
     return is_early || is_endless;
 }
 
+bool WaveMover::await_measurement(WaveMember& member, const GateResult* gate) {
+    if (gate == nullptr || !is_unmeasured(*gate)) return false;
+    const auto now = Shard::here().clock().now();
+    if (!slowness_ || now > slowness_->pause_ends_at + 2 * timing_.patience)
+        slowness_ = Slowness{now, now, std::nullopt, 0};
+    const auto waited = now - slowness_->since;
+    const auto limit = kMeasurementPatience * timing_.patience;
+    slowness_->pause_ends_at = now;
+    if (waited >= limit && !rollout_.spec.waits) return false;
+    slowness_->pause_ends_at += std::min<Nanos>(std::max<Nanos>(waited, 4 * timing_.gate_retry), timing_.patience / 2);
+    slowness_->next_member = static_cast<std::size_t>(&member - rollout_.members.data()) + 1;
+    member.waits_since.reset();
+    if (std::exchange(slowness_->gate, gate->gate) != gate->gate) {
+        const auto left = config::print_duration(std::chrono::ceil<Seconds>(limit - waited));
+        rollout_.add(
+            {RolloutEvent::Kind::waiting, fmt::format("{}: {}: {}; trying again{}", member.name, to_string(gate->gate),
+                                                      gate->detail, rollout_.spec.waits ? "" : " for " + left)});
+    }
+    return true;
+}
+
+bool WaveMover::is_due(const WaveMember& member) const {
+    const auto now = Shard::here().clock().now();
+    return now >= member.next_step_at && (!slowness_ || now >= slowness_->pause_ends_at);
+}
+
 void WaveMover::fail_member(WaveMember& member, const Error& error) const {
     // What a stopping process refuses is left to the next one.
     if (stop_.requested()) return;
@@ -138,12 +163,14 @@ Task<bool> WaveMover::change(WaveMember* member, ChangeOrder order) {
         if (!shares_sample && report.to == routing::Phase::target_primary) sampled_at_ = Shard::here().now();
         member->reached = report.to;
         member->tried.clear();
+        slowness_.reset();
         member->waits_since.reset();
         report.gates.clear();
         rollout_.add({RolloutEvent::Kind::change, member->name, std::move(report)});
         co_return true;
     }
-    const auto* gate = closed_gate(report);
+    const auto* gate = deciding_gate(report.gates);
+    if (await_measurement(*member, gate)) co_return false;
     if (gate && opens_unaided(*gate) && wait(*member, gate->detail, false)) co_return false;
     wait_or_fail(*member, *report.refusal);
     if (member->state == MemberState::failed) member->refusal = std::move(report);
@@ -201,7 +228,7 @@ Task<std::optional<JobKind>> WaveMover::advance(WaveMember* member) {
             break;
         }
         const bool is_free = co_await see_job(member, found.value());
-        if (!is_free || clock.now() < member->next_step_at) break;
+        if (!is_free || !is_due(*member)) break;
 
         const auto next = *routing::next(phase);
         auto order = order_for(*member, next);
@@ -209,7 +236,8 @@ Task<std::optional<JobKind>> WaveMover::advance(WaveMember* member) {
         order.expectation = Situations{{member->name, {phase}}};
         order.dry_run = true;
         const auto looked = co_await coordinator_.change(order);
-        const auto* gate = closed_gate(looked);
+        const auto* gate = deciding_gate(looked.gates);
+        if (await_measurement(*member, gate)) break;
         const auto now = coordinator_.find(member->name);
         const auto health = now ? coordinator_.health().of(now.value()) : Health();
         const auto kind =
@@ -272,7 +300,7 @@ Task<void> WaveMover::go_back(WaveMember* member) {
     const auto cause = member->why;
     const auto goal = routing::to_string(member->back_to);
     for (bool has_changed = true; has_changed && !stop_.requested() && rollout_.is_active();) {
-        if (Shard::here().clock().now() < member->next_step_at) break;
+        if (!is_due(*member)) break;
         const auto found = coordinator_.find(member->name);
         if (!found || found.value().phase <= member->back_to) {
             member->job.reset();
@@ -306,7 +334,9 @@ Task<void> WaveMover::step() {
     counted_at_ = may_advance() && !awaits_window_ ? std::optional(now) : std::nullopt;
 
     std::vector<std::pair<WaveMember*, JobKind>> jobs;
-    for (auto& member : rollout_.members) {
+    const auto first = slowness_ ? slowness_->next_member : 0;
+    for (std::size_t i = 0; i < rollout_.members.size(); ++i) {
+        auto& member = rollout_.members[(first + i) % rollout_.members.size()];
         std::optional<JobKind> kind;
         if (member.state == MemberState::moving) kind = co_await advance(&member);
         if (member.state == MemberState::returning) co_await go_back(&member);
@@ -324,6 +354,7 @@ Deadline WaveMover::due_after(SteadyTime began) const {
         if (at > began) due = due.or_sooner(Deadline{at});
     };
     for (const auto& member : rollout_.members) see(member.next_step_at);
+    if (slowness_) see(slowness_->pause_ends_at);
     if (counted_at_ && time_left_ > Nanos(0)) see(*counted_at_ + time_left_);
     return due;
 }

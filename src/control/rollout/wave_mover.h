@@ -27,6 +27,13 @@ class WaveMover {
     void tolerate_all_gates_until(SteadyTime until) { lenient_until_ = until; }
 
   private:
+    /// A time in which gates cannot be measured. All members share its pauses, because they ask the same clusters.
+    struct Slowness {
+        SteadyTime since, pause_ends_at;
+        std::optional<MoveGate> gate;  ///< that the last event has named
+        std::size_t next_member;       ///< tries first after the pause
+    };
+
     /// The job that the member needs next, if any.
     Task<std::optional<JobKind>> advance(WaveMember* member);
     /// False if the member's job still runs or has failed.
@@ -44,6 +51,9 @@ class WaveMover {
     ChangeOrder order_for(const WaveMember& member, routing::Phase to) const;
     /// Schedules the next try. False if the member has waited for long enough.
     bool wait(WaveMember& member, const std::string& why, bool is_endless);
+    /// Begins a pause if the gate is unmeasured. False for another gate, for null, or after the last attempt.
+    bool await_measurement(WaveMember& member, const GateResult* gate);
+    bool is_due(const WaveMember& member) const;
     /// Fails the member unless the error may pass.
     void wait_or_fail(WaveMember& member, const Error& error);
     void fail_member(WaveMember& member, const Error& error) const;
@@ -56,6 +66,7 @@ class WaveMover {
     std::optional<SteadyTime> counted_at_;  ///< empty while the timeout stands still
     bool awaits_window_ = false;
     SteadyTime lenient_until_;
+    std::optional<Slowness> slowness_;
     std::optional<SteadyTime> sampled_at_;  ///< when the last switch with a dense sample ended
 };
 

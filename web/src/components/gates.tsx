@@ -4,10 +4,10 @@ import { ServerText } from "./basics.js";
 
 function GateList({ gates }: { gates: Gate[] }) {
   return (
-    <ul class="gates">{gates.map(({ gate, passed, detail, remedy }) => (
+    <ul class="gates">{gates.map(({ gate, passed, measured, detail, remedy }) => (
       <li key={gate}>
         <strong>{gate}</strong>
-        <span class={passed ? "good" : "closed"}>{!passed ? "closed" : detail.startsWith("not checked,") ? "–" : "open"}</span>
+        <span class={passed ? "good" : "closed"}>{measured === false ? "unmeasured" : !passed ? "closed" : detail.startsWith("not checked,") ? "–" : "open"}</span>
         <span><span class="quiet"><ServerText text={detail} /></span>{remedy && <span class="remedy">To open it: <ServerText text={remedy} /></span>}</span>
       </li>
     ))}</ul>
