@@ -29,6 +29,9 @@ class FailureDetector::Probe final : public Request {
         detector_.pool_->options().link->note_answer(endpoint, now, now - written_at_);
         answered_at = now;
         is_steady = now - written_at_ < detector_.interval_;
+        // Cassandra sheds what has waited for 12 s, so a slow node responds within that time.
+        constexpr Nanos kLongestQueue = Seconds(12);
+        queue_intervals = std::min<Nanos>(2 * (now - written_at_), kLongestQueue) / detector_.interval_;
         detector_.update(*this, true);
     }
     void on_failed(const Error& error, Applied applied) override {
@@ -39,6 +42,7 @@ class FailureDetector::Probe final : public Request {
     const Endpoint endpoint;
     bool is_up = true;
     int silent_intervals = 0;
+    std::int64_t queue_intervals = 0;  ///< the extra time of a node whose last answer was late
     SteadyTime answered_at;
     bool is_steady = false;  ///< the last answer came within an interval
 
@@ -71,10 +75,10 @@ void FailureDetector::tick() {
     }
     for (const auto& probe : probes_) probe->silent_intervals += probe->is_up ? 1 : 0;
     // The connections of a silent node are suspended only if another node can take its requests.
-    const bool any_answers =
-        std::ranges::any_of(probes_, [](const auto& one) { return one->is_up && one->silent_intervals <= 2; });
+    const bool any_answers = std::ranges::any_of(
+        probes_, [](const auto& one) { return one->is_up && one->is_steady && one->silent_intervals <= 2; });
     for (const auto& probe : probes_) {
-        if (probe->is_up && probe->silent_intervals > kSilentIntervals) {
+        if (probe->is_up && probe->silent_intervals > kSilentIntervals + probe->queue_intervals) {
             update(*probe, false);
             if (any_answers) on_node_(probe->endpoint, false);
         }

@@ -459,6 +459,75 @@ TEST_F(ConnectionTest, AnErrorOnStreamZeroRefusesNoRequest) {
     EXPECT_EQ(lost->code, Errc::closed);
 }
 
+TEST_F(ConnectionTest, AShedRequestGetsItsErrorOnceTheOthersHaveTheirResponses) {
+    open();
+    server->on_request = [](const auto&) {};
+    Probe shed, slow, later;
+    send(shed);
+    send(slow);
+    loop.until([&] { return server->asked.size() == 2; });
+    loop.on([&] {
+        auto unnamed = server->asked[0];
+        unnamed.stream = 0;
+        server->error(unnamed, cql::ErrorCode::overloaded);
+    });
+    // Its response follows the error, which has then arrived.
+    server->on_request = [](const auto& asked) { asked.server->rows(asked, "quick"); };
+    Probe quick;
+    send(quick);
+    loop.until([&] { return quick.answers == 1; });
+    EXPECT_EQ(shed.answers + slow.answers, 0) << "either may be the one";
+    server->on_request = [](const auto&) {};
+    send(later);
+    loop.on([&] { server->rows(server->asked[1], "slow"); });
+    loop.until([&] { return shed.answers == 1; });
+    EXPECT_EQ(slow.cell(), "slow");
+    const auto response = cql::view_frame(shed.reply, cql::Direction::response).value();
+    EXPECT_EQ(cql::decode_error(response).value().code, cql::ErrorCode::overloaded);
+    EXPECT_EQ(later.answers, 0);
+    EXPECT_EQ(connection->in_flight(), 1U);
+    EXPECT_FALSE(lost);
+}
+
+TEST_F(ConnectionTest, ShedRequestsGiveTheirIdsBack) {
+    ConnectionOptions options;
+    options.max_in_flight = 2;
+    open(options);
+    server->on_request = [](auto asked) {
+        asked.stream = 0;
+        asked.server->error(asked, cql::ErrorCode::overloaded);
+    };
+    for (int round = 0; round < 5; ++round) {
+        Probe cancelled, awaited;
+        ASSERT_TRUE(loop.on([&] {
+            const bool are_sent = connection->send(cancelled) && connection->send(awaited);
+            cancelled.cancel();
+            return are_sent;
+        }));
+        loop.until([&] { return awaited.answers == 1 && connection->in_flight() == 0; });
+    }
+    EXPECT_FALSE(lost);
+}
+
+TEST_F(ConnectionTest, ASuspendedConnectionFailsItsRequestsAndResumesWithTheNode) {
+    ConnectionOptions options;
+    options.dead_after = 40ms;
+    options.suspect_after = 20ms;
+    options.longest_pause = 60s;
+    open(options);
+    loop.on([&] { server->silent_to_options = true; });
+    server->on_request = [](const auto&) {};
+    Probe first, second;
+    send(first);
+    loop.until([&] { return first.answers == 1; });
+    EXPECT_EQ(first.applied, Applied::unknown);
+    EXPECT_FALSE(send(second));
+    loop.on([&] { server->rows(server->asked[0], "late"); });
+    loop.until([&] { return capacity > 0; });
+    EXPECT_EQ(first.answers, 1);
+    EXPECT_FALSE(lost);
+}
+
 TEST_F(ConnectionTest, ANodeThatAsksForAPasswordSaysWhatToConfigure) {
     server->authenticator = "org.apache.cassandra.auth.PasswordAuthenticator";
     const auto opened = try_open();

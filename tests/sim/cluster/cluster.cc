@@ -186,6 +186,10 @@ void Cluster::time_out_writes(std::size_t count, std::optional<Nanos> applied_af
     state_->write_timeouts = {count, applied_after};
 }
 
+void Cluster::queue_requests(std::size_t node, Nanos delay) {
+    state_->queue_times[node] = delay;
+}
+
 void Cluster::set_login_time(Nanos duration) {
     state_->login_time = duration;
 }

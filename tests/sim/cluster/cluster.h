@@ -108,6 +108,9 @@ class Cluster {
     void time_out_writes(std::size_t count, std::optional<Nanos> applied_after);
     /// The node answers Overloaded to reads and writes of user tables.
     void overload(std::size_t node, Nanos duration);
+    /// The node's responses after STARTUP take `delay` longer, until a call with zero. If that is more than 12 s, it
+    /// sheds each request as Cassandra 5.0.8 does: with Overloaded on stream 0.
+    void queue_requests(std::size_t node, Nanos delay);
     /// Every node answers Invalid to writes, as the guardrail for disk usage does.
     void refuse_writes(Nanos duration);
     /// From now on refuse_writes() spares kRecordKeyspace, as if its replicas had room.

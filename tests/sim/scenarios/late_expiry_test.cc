@@ -72,6 +72,26 @@ TEST(LateExpiry, AWriteToAFrozenShadowExpiresInTime) {
     });
 }
 
+TEST(LateExpiry, ASecondAttemptBesideAFrozenNodeLeavesNoDifference) {
+    for (const auto side : routing::kSides) {
+        Scenario::play({"replicas"}, [side](Scenario& scenario) {
+            stand_by_with_sessions(scenario);
+            Client client(scenario.deployment().contact_points());
+            scenario.world().site(side).freeze(1);
+            const auto wins = [&scenario] { return scenario.metric("penumbra_speculative_wins_total"); };
+            const auto earlier_wins = wins();
+            const auto began = elapsed();
+            // A later write would hide the one that the frozen node has.
+            for (int i = 0; i < 30 && wins() == earlier_wins; ++i)
+                ASSERT_TRUE(client.execute({"UPDATE shop.sessions USING TTL 9000 SET v = 1 WHERE tenant_id = 'acme'"}));
+            EXPECT_LT(elapsed() - began, Seconds(1));
+            ASSERT_GT(wins(), earlier_wins);
+            end_freeze(scenario, side);
+            succeed(scenario.world(), {"verify", "acme"});
+        });
+    }
+}
+
 TEST(LateExpiry, AReplayToAFrozenShadowExpiresInTime) {
     Scenario::play({"replicas"}, [](Scenario& scenario) {
         stand_by_with_sessions(scenario);

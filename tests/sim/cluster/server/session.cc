@@ -36,7 +36,13 @@ Session::Session(ClusterState& cluster, std::size_t node, PreparedStatements& pr
 
 Session::Response Session::answer(const cql::FrameView& frame) {
     current_ = {.head = {.version = frame.version(), .stream = frame.header.stream}};
-    if (const auto status = dispatch(frame); !status) {
+    const auto queue_time = agreement_ ? cluster_.queue_times[node_] : Nanos(0);
+    const bool is_shed = queue_time > Seconds(12);
+    if (is_shed) current_.head.stream = 0;
+    const auto status =
+        is_shed ? Status(refuse(ErrorCode::overloaded, "Query timed out before it could start")) : dispatch(frame);
+    current_.response.delay += queue_time;
+    if (!status) {
         const auto& error = status.error();
         if (error.code == Errc::unsupported) cluster_.unsupported.push_back(error.what + ": " + current_.text);
         write_error(current_.response.frame, current_.head, error, current_.detail);

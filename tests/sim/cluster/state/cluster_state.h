@@ -97,6 +97,7 @@ struct ClusterState {
     WordFaults<Nanos> slow_writes;
     WordFaults<WriteTimeouts> timed_out_writes;
     WordFaults<std::monostate> guardrails;
+    std::map<std::size_t, Nanos> queue_times;  ///< by node
     Nanos login_time{};
     std::size_t logins = 0;
     std::optional<auth::Roles> cached_logins;  ///< if set, it decides logins in place of `roles`
