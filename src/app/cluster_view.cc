@@ -14,6 +14,16 @@ namespace penumbra::app {
 
 namespace {
 
+/// Every server has toUnixTimestamp(). It gives milliseconds.
+constexpr const char* kSelectTime = "SELECT toUnixTimestamp(now()) AS now FROM system.local WHERE key='local'";
+
+Result<control::WallMicros> time_told(Result<cql::Rows> answer) {
+    TRY(const auto rows, std::move(answer));
+    if (rows.empty()) return fail(Errc::malformed, "system.local is empty");
+    TRY(const auto millis, rows[0].bigint("now"));
+    return millis * 1000;
+}
+
 /// ScyllaDB's own version, which a node tells of itself alone; empty: it does not.
 Task<std::string> scylla_version_of(cluster::Session* session, Endpoint node, Deadline by) {
     const auto rows =
@@ -97,16 +107,24 @@ Task<control::NodeStarts> LiveClusterView::node_starts(Deadline by) {
 }
 
 Task<Result<control::WallMicros>> LiveClusterView::clock(Deadline by) {
-    // toUnixTimestamp is known to every server we meet; milliseconds are what it has.
-    cluster::QueryOptions options;
-    options.consistency = cql::Consistency::one;
-    options.by = by;
-    std::vector<cql::Cell> none;
-    AWAIT_VALUE(auto rows, session_->execute("SELECT toUnixTimestamp(now()) AS now FROM system.local WHERE key='local'",
-                                             std::move(none), options));
-    if (rows.empty()) co_return fail(Errc::malformed, "system.local is empty");
-    CO_TRY(const auto millis, rows[0].bigint("now"));
-    co_return millis * 1000;
+    co_return time_told(co_await session_->read_at(cql::Consistency::one, kSelectTime, by));
+}
+
+std::vector<Endpoint> LiveClusterView::live_nodes() const {
+    std::vector<Endpoint> live;
+    const auto topology = cluster_.topology();
+    if (!topology) return live;
+    const auto down = cluster_.pool().nodes_down();
+    for (const auto& node : topology->nodes) {
+        if (node.datacenter == topology->local_datacenter &&
+            !std::ranges::contains(down, node.endpoint, &cluster::Pool::DownNode::node))
+            live.push_back(node.endpoint);
+    }
+    return live;
+}
+
+Task<Result<control::WallMicros>> LiveClusterView::node_clock(Endpoint node, Deadline by) {
+    co_return time_told(co_await cluster::read_on_node(session_.get(), std::move(node), kSelectTime, by));
 }
 
 Task<Status> LiveClusterView::see_schema(Deadline by) {

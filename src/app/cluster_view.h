@@ -25,6 +25,8 @@ class LiveClusterView final : public control::ClusterView {
     void show_denials_of(std::shared_ptr<const proxy::RestrictedRoles> rules) { rules_ = std::move(rules); }
 
     Task<Result<control::WallMicros>> clock(Deadline by) override;
+    std::vector<Endpoint> live_nodes() const override;
+    Task<Result<control::WallMicros>> node_clock(Endpoint node, Deadline by) override;
     cql::SchemaPtr schema() const override { return cluster_.schema(); }
     Task<Status> see_schema(Deadline by) override;
     Task<Status> refresh_schema() override { return cluster_.refresh_schema(); }

@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/result.h"
 #include "proxy/shard/catch_up_mode.h"
+#include "proxy/shard/timestamps.h"
 #include "proxy/shard/write_patience.h"
 #include "proxy/stats/refused_texts.h"
 #include "proxy/stats/tenant_traffic.h"
@@ -37,8 +38,8 @@ class DataPlane : public sync::LiveTraffic {
     virtual Task<Traffic> fleet_traffic() { return traffic(); }
     /// See JournalDemand. It waits for no shard.
     virtual std::uint64_t journal_demand() const { return 0; }
-    /// Timestamps that are given out run so far ahead of our clock from now on.
-    virtual Task<void> lead_timestamps(Nanos lead) = 0;
+    /// From now on, each write gets its timestamp by the lead of its primary.
+    virtual Task<void> lead_timestamps(ClockLeads leads) = 0;
 
     /// A change of phase requires that this proxy alone serves the scope, from success until share(). Clients do not
     /// wait. Call share() after a failure too.

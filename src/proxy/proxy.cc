@@ -156,8 +156,11 @@ Task<void> Proxy::hang_up() {
     return visit_shards([](ProxyShard& proxy) { proxy.hang_up(); });
 }
 
-Task<void> Proxy::lead_timestamps(Nanos lead) {
-    return visit_shards([lead](ProxyShard& proxy) { proxy.services().timestamps().set_lead(lead); });
+Task<void> Proxy::lead_timestamps(ClockLeads leads) {
+    return visit_shards([leads](ProxyShard& proxy) {
+        for (const auto side : routing::kSides)
+            proxy.services().timestamps(side).set_lead(leads[static_cast<std::size_t>(side)]);
+    });
 }
 
 Task<Traffic> Proxy::traffic() {

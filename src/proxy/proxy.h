@@ -34,7 +34,7 @@ class Proxy final : public DataPlane {
     std::uint64_t journal_demand() const override;
     Task<Status> recall(routing::ScopeId scope, Deadline by) override;
     void share(routing::ScopeId scope) override;
-    Task<void> lead_timestamps(Nanos lead) override;
+    Task<void> lead_timestamps(ClockLeads leads) override;
     Task<Status> pause(std::vector<routing::ScopeId> scopes, routing::Side lost, Nanos grace) override;
     Task<void> resume(routing::ScopeId scope) override;
     Task<std::map<routing::ScopeId, ScopeErrors>> failures() override;

@@ -100,6 +100,10 @@ class ClusterView {
     virtual ~ClusterView() = default;
     /// Asks a node for its wall clock, which also proves that one answers.
     virtual Task<Result<WallMicros>> clock(Deadline by) = 0;
+    /// The nodes of the local data centre that are not known to be down.
+    virtual std::vector<Endpoint> live_nodes() const { return {}; }
+    /// The same as clock(), of one of these.
+    virtual Task<Result<WallMicros>> node_clock(Endpoint /*node*/, Deadline by) { return clock(by); }
     /// Null until it was loaded once.
     virtual cql::SchemaPtr schema() const = 0;
     /// schema() is then what the nodes had when this was called, or later.

@@ -10,6 +10,8 @@ namespace {
 
 /// Servers tell milliseconds, rounded down.
 constexpr Nanos kResolution = Millis(1);
+/// A node's clock may fall behind by this much between two measurements.
+constexpr Nanos kDrift = Micros(500);
 /// The best of a few answers, unless one is this good.
 constexpr int kProbes = 3;
 constexpr Nanos kSharp = Millis(5);
@@ -60,6 +62,11 @@ void refer_to(Nanos offset, std::optional<ClockReading>& reading) {
     reading->host_offset = offset;
 }
 
+ClockRange range_of(const ClockReading& reading) {
+    const auto offset = reading.ahead + reading.host_offset;
+    return {offset - reading.uncertainty + kResolution, offset + reading.uncertainty};
+}
+
 bool is_worse(const ClockReading& reading, const ClockReading& before, Nanos allowed_skew) {
     // A slow answer cannot explain such a difference, so the earlier reading is outdated.
     if (std::chrono::abs(reading.ahead - before.ahead) > allowed_skew + reading.uncertainty + before.uncertainty)
@@ -70,10 +77,14 @@ bool is_worse(const ClockReading& reading, const ClockReading& before, Nanos all
 }  // namespace
 
 ClockWatch::ClockWatch(ClusterView& source, ClusterView& target, proxy::DataPlane& data_plane, Options options)
-    : clusters_{&source, &target}, data_plane_(data_plane), options_(options) {}
+    : clusters_{&source, &target},
+      data_plane_(data_plane),
+      options_(options),
+      nodes_{NodeClocks(source), NodeClocks(target)} {}
 
 Task<void> ClockWatch::measure() {
     co_await set_own_clock();
+    co_await measure_nodes();
     co_await lead_on();
 }
 
@@ -180,20 +191,52 @@ void ClockWatch::warn_of_host() {
               {kv("host_ahead_seconds", seconds(host_ahead()))});
 }
 
+Nanos ClockWatch::own_offset() const {
+    return options_.own_clock ? options_.own_clock->offset() : host_offset_;
+}
+
+Nanos ClockWatch::fleet_lead() const {
+    const auto proxies = options_.proxies_ahead ? options_.proxies_ahead() : Nanos(0);
+    return proxies <= kMostLead ? proxies : Nanos(0);
+}
+
+bool ClockWatch::has_new_mixed_writes() const {
+    return !asks_all_nodes_ && options_.has_mixed_writes && options_.has_mixed_writes();
+}
+
+Task<void> ClockWatch::measure_nodes() {
+    asks_all_nodes_ = asks_all_nodes_ || has_new_mixed_writes();
+    const auto by = Deadline::in(Shard::here().clock(), options_.probe_timeout);
+    const auto ours = own_offset() + fleet_lead();
+    std::vector<Task<Unit>> both;
+    for (std::size_t side = 0; side < nodes_.size(); ++side) {
+        const bool differs = readings_[side] && !range_of(*readings_[side]).overlaps({ours, ours});
+        if (asks_all_nodes_ || differs || nodes_[side].differs_from(ours)) {
+            both.push_back(nodes_[side].measure(by));
+        } else {
+            nodes_[side] = NodeClocks(*clusters_[side]);  // Its ranges would get stale.
+        }
+    }
+    co_await when_all(std::move(both));
+}
+
+proxy::ClockLead ClockWatch::lead_of(std::size_t side) const {
+    const auto shared = fleet_lead();
+    if (!readings_[side]) return {shared, shared};
+    const auto own = own_offset();
+    const auto [fastest, slowest] = nodes_[side].extremes(range_of(*readings_[side]), own, 2 * options_.allowed_skew);
+    if (!fastest.overlaps({own - kMostLead, own + kMostLead})) return {shared, shared};
+    // The error of a measurement must not move timestamps while the clocks may be equal.
+    const bool agrees = fastest.overlaps({own + shared, own + shared});
+    return {agrees ? shared : fastest.high - own, slowest - own - kDrift};
+}
+
 Task<void> ClockWatch::lead_on() {
     follow_other_proxies();
-    Nanos lead{0};
-    for (const auto& reading : readings_) {
-        if (!reading) continue;
-        // As far as it surely is: what one measurement leaves open must not push our clock to and fro.
-        const auto ahead = reading->ahead + host_ahead();
-        if (ahead > reading->uncertainty && ahead <= kMostLead) lead = std::max(lead, ahead + reading->uncertainty);
-    }
-    const auto proxies = options_.proxies_ahead ? options_.proxies_ahead() : Nanos(0);
-    if (proxies <= kMostLead) lead = std::max(lead, proxies);
-    if (lead == lead_) co_return;
-    lead_ = lead;
-    co_await data_plane_.lead_timestamps(lead);
+    const proxy::ClockLeads leads{lead_of(0), lead_of(1)};
+    if (leads == leads_) co_return;
+    leads_ = leads;
+    co_await data_plane_.lead_timestamps(leads);
 }
 
 void ClockWatch::shift_readings() {
@@ -233,7 +276,7 @@ Task<void> ClockWatch::run(ClockWatch* self) {
         co_await self->measure();
         // A clock drifts, or is set, and nobody tells.
         const auto next = Shard::here().clock().now() + (self->is_disputed() ? kDisputedEvery : self->options_.every);
-        while (Shard::here().clock().now() < next && !self->stop_.requested()) {
+        while (Shard::here().clock().now() < next && !self->stop_.requested() && !self->has_new_mixed_writes()) {
             co_await sleep(std::min(kLook, self->options_.every), &self->stop_);  // ends with stop()
             co_await self->follow_own_clock();
         }
@@ -258,10 +301,10 @@ void ClockWatch::collect(metrics::MetricWriter& out) const {
                   seconds(reading->ahead), {{"cluster", routing::to_string(side)}});
         out.gauge("penumbra_cluster_clock_uncertainty_seconds", "Maximum error of the last clock measurement.",
                   seconds(reading->uncertainty), {{"cluster", routing::to_string(side)}});
+        out.gauge("penumbra_timestamp_lead_seconds",
+                  "How far the timestamps that Penumbra gives to writes of this primary are ahead of its own clock.",
+                  seconds(leads_[static_cast<std::size_t>(side)].fastest), {{"cluster", routing::to_string(side)}});
     }
-    out.gauge("penumbra_timestamp_lead_seconds",
-              "How far Penumbra's write timestamps run ahead of this host's clock, to keep up with a cluster's clock.",
-              seconds(lead_));
 }
 
 }  // namespace penumbra::control

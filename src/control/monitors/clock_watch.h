@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "base/own_clock.h"
 #include "control/model/surroundings.h"
+#include "control/monitors/node_clocks.h"
 #include "metrics/exposition.h"
 #include "proxy/data_plane.h"
 #include "runtime/async.h"
@@ -29,9 +30,11 @@ Task<Result<ClockReading>> read_clock(ClusterView* cluster, Deadline by);
 /// Asks again after a slow answer, and returns the reading with the least uncertainty.
 Task<Result<ClockReading>> read_sharply(ClusterView* cluster, Deadline by);
 
-/// Keeps the timestamps that we put into writes from lying behind those that a cluster gave out by itself: measures
-/// both clocks for as long as the process runs, lets the data plane run ahead as far as a cluster surely does, and
-/// tells of clocks that are too far apart. When the host's clock is set, what was measured is set with it: the
+/// Measures the clocks of both clusters for as long as the process runs, tells the data plane how far each is from
+/// ours, and warns of clocks that are too far apart. It asks one node of each. It asks all nodes while a clock differs
+/// from ours, and once clients have mixed conditional writes with writes that have no timestamp.
+///
+/// When the host's clock is set, what was measured is set with it: the
 /// clusters' are where they were. An answer that was long on its way says little, and is not believed over a sharper
 /// one from shortly before. Lives on the control shard.
 ///
@@ -50,10 +53,13 @@ class ClockWatch {
         Nanos allowed_skew = Millis(500);
         /// How far the clocks of other proxies are ahead of ours. Empty: there are none.
         std::function<Nanos()> proxies_ahead = {};
+        /// See proxy::LatestTimestamps::has_delayed(). May be empty.
+        std::function<bool()> has_mixed_writes = {};
         OwnClock* own_clock = nullptr;  ///< null: the process uses the host's clock
         std::int64_t written_at = 0;    ///< an earlier process may have dated a write this late
     };
-    /// A clock that is further ahead than that is wrong, and not followed: cells from the future would win for as long.
+    /// A clock that is further from ours than that is wrong, and not followed: cells from the future would win for as
+    /// long.
     static constexpr Nanos kMostLead = Seconds(60);
 
     ClockWatch(ClusterView& source, ClusterView& target, proxy::DataPlane& data_plane, Options options);
@@ -70,7 +76,6 @@ class ClockWatch {
     Task<void> stop();
 
     std::optional<ClockReading> of(routing::Side side) const { return readings_[static_cast<std::size_t>(side)]; }
-    Nanos lead() const { return lead_; }
     /// While this is true, the age of a pending write is not known. Any thread.
     bool is_disputed() const { return trust_ == Trust::disputed; }
     /// False until a cluster has told its time.
@@ -84,6 +89,13 @@ class ClockWatch {
 
     static Task<void> run(ClockWatch* self);
     Task<void> read_and_steer(Nanos timeout);
+    Task<void> measure_nodes();
+    /// Our wall clock minus the steady clock.
+    Nanos own_offset() const;
+    /// The lead of the fastest proxy. All proxies use it for a cluster that agrees, so that their writes are in order.
+    Nanos fleet_lead() const;
+    proxy::ClockLead lead_of(std::size_t side) const;
+    bool has_new_mixed_writes() const;
     /// Refers the stored readings to the host's clock as it is now.
     void shift_readings();
     /// How far the host's clock is ahead of ours.
@@ -104,7 +116,9 @@ class ClockWatch {
     Log log_{"control"};
     Readings readings_;
     std::array<bool, 2> warned_{};
-    Nanos lead_{0};
+    std::array<NodeClocks, 2> nodes_;
+    bool asks_all_nodes_ = false;
+    proxy::ClockLeads leads_;
     Nanos host_offset_{0};                 ///< as of the last shift_readings()
     std::optional<Nanos> refused_offset_;  ///< of the host's clock, if fresh readings have spoken against it
     std::atomic<Trust> trust_{Trust::unchecked};

@@ -37,8 +37,8 @@ class FakeDataPlane final : public proxy::DataPlane {
         traffic.shadow_writes = 400;
         co_return traffic;
     }
-    Task<void> lead_timestamps(Nanos by) override {
-        lead = by;
+    Task<void> lead_timestamps(proxy::ClockLeads by) override {
+        leads = by;
         co_return;
     }
     Task<Status> pause(std::vector<routing::ScopeId> scopes, routing::Side, Nanos) override {
@@ -111,7 +111,7 @@ class FakeDataPlane final : public proxy::DataPlane {
     std::vector<proxy::SlowWrites> hand_overs;
     bool has_slow_write = false;
     int holds = 0;
-    Nanos lead{0};
+    proxy::ClockLeads leads;
     std::set<routing::ScopeId> shared;
     bool borrowed = false;  ///< somebody works under a hold that was shared
     bool stuck = false;
@@ -212,6 +212,17 @@ class FakeCluster final : public ClusterView {
         if (down) co_return fail(Errc::unavailable, "no node answers");
         co_return Shard::here().clock().host_micros() + ahead.count();
     }
+    /// The port of each is its index in `nodes_ahead`, plus 1.
+    std::vector<Endpoint> live_nodes() const override {
+        std::vector<Endpoint> nodes;
+        for (std::size_t i = 0; i < nodes_ahead.size(); ++i)
+            nodes.push_back(*Endpoint::parse("127.0.0.1", static_cast<std::uint16_t>(i + 1)));
+        return nodes;
+    }
+    Task<Result<WallMicros>> node_clock(Endpoint node, Deadline by) override {
+        AWAIT_VALUE(const auto told, clock(by));
+        co_return told + nodes_ahead.at(node.port() - 1U).count();
+    }
     cql::SchemaPtr schema() const override { return tables; }
     Task<Status> see_schema(Deadline) override {
         if (hides_schema) co_return fail(Errc::timeout, "it goes on changing");
@@ -269,6 +280,7 @@ class FakeCluster final : public ClusterView {
     std::vector<std::string> replacement;
     std::vector<std::string> hosts;
     Micros ahead{0};
+    std::vector<Micros> nodes_ahead;  ///< beyond `ahead`
     Nanos slow{0};  ///< on its way to it, as in a stall
     cql::SchemaPtr tables;
     cql::SchemaPtr made_meanwhile;  ///< what the next refresh finds

@@ -12,6 +12,7 @@
 #include "proxy/request/evaluated_frame.h"
 #include "proxy/request/request_reports.h"
 #include "proxy/request/request_rules.h"
+#include "proxy/request/write_order.h"
 #include "proxy/shard/request_cost.h"
 #include "proxy/split/merged_read.h"
 #include "proxy/split/schema_read.h"
@@ -82,6 +83,7 @@ void Exchange::start() {
         if (const auto why = cleanup_refusal(request_, *shard_.router()); !why.empty())
             return refuse(cql::ErrorCode::invalid, why);
     }
+    if (request_.is_write() && !await_clock()) return;
     if (shard_.fleet() && !serve_here(phases)) [[unlikely]]
         return;
     if (request_.is_prepare()) [[unlikely]] {
@@ -141,6 +143,31 @@ bool Exchange::route(Phases& phases) {
                      : phases.size() == 1 ? phases.front()
                                           : routing::meet(phases);
     return true;
+}
+
+bool Exchange::await_clock() {
+    const auto at = earliest_start(shard_, request_);
+    request_.flags.is_ordered = true;
+    if (at <= Shard::here().now() || at <= Shard::here().clock().now()) [[likely]]
+        return true;
+    if (at >= request_.deadline.at()) {
+        refuse_for_clock();
+        return false;
+    }
+    flags_.waits_for_clock = true;
+    clock_timer_ = Shard::here().call_at(at, [this] {
+        flags_.waits_for_clock = false;
+        start();
+    });
+    return false;
+}
+
+void Exchange::refuse_for_clock() {
+    gates_.count_failure();
+    gates_.end_hold();
+    refuse(cql::ErrorCode::overloaded,
+           "the primary's clock is behind the timestamp of an earlier write, which would hide this one. Check the "
+           "clocks of both clusters. The write was not executed");
 }
 
 bool Exchange::serve_here(const Phases& phases) {
@@ -256,7 +283,8 @@ bool Exchange::screen() {
 }
 
 bool Exchange::evaluate_volatiles() {
-    auto evaluated = EvaluatedFrame::of(request_, shard_.statements(), shard_.timestamps(), shard_.uuid_node());
+    auto& timestamps = shard_.timestamps(routing::primary_of(request_.phase));
+    auto evaluated = EvaluatedFrame::of(request_, shard_.statements(), timestamps, shard_.uuid_node());
     if (!evaluated) return true;
     if (evaluated->size() > request_.frame.size())
         pool_.charge(*this, request_cost(evaluated->size()) - request_cost(request_.frame.size()));
@@ -270,6 +298,7 @@ void Exchange::split() {
     flags_.is_split = true;
     if (request_.is_write()) {
         request_.find_token(shard_.scratch());
+        if (!request_.parameters.timestamp) assign_timestamp();
         write_.record_whole();
     }
     shard_.tasks().spawn(run_split(this));
@@ -277,7 +306,6 @@ void Exchange::split() {
 
 Task<void> Exchange::run_split(Exchange* self) {
     const auto& whole = self->request_;
-    const auto own_timestamp = whole.parameters.timestamp ? whole.parameters.timestamp : whole.timestamp;
     SplitRequest request{.shard = self->shard_,
                          .runner = self->pool_,
                          .client = whole.client,
@@ -286,7 +314,7 @@ Task<void> Exchange::run_split(Exchange* self) {
                          .parameters = whole.parameters,
                          .keyspace = whole.keyspace,
                          .batch_type = whole.batch_type,
-                         .timestamp = own_timestamp.value_or(self->shard_.timestamps().next()),
+                         .timestamp = whole.write_timestamp(),
                          .deadline = self->request_.deadline,
                          .primary = routing::primary_of(whole.phase)};
     const bool reads_schema =
@@ -319,15 +347,15 @@ void Exchange::start_subrequest() {
     dispatch();
 }
 
-/// A write to one cluster gets a timestamp too. A server orders its own timestamps only per connection and by
-/// milliseconds, and the writes of one client leave on several connections.
+/// A write to one cluster gets a timestamp too. A server orders only its own timestamps within a millisecond,
+/// and the writes of one client go to several nodes.
 void Exchange::assign_timestamp() {
     if (!request_.is_write()) return;
     if (const auto& own = request_.parameters.timestamp) {
         if (!ClientClocks::is_near(*own, shard_.stats().recent_wall_micros)) [[unlikely]]
             report_client_clock(shard_, request_);
     } else if (!request_.timestamp) {
-        request_.timestamp = shard_.timestamps().next();
+        request_.timestamp = date_write(shard_, request_);
     }
 }
 
@@ -493,6 +521,7 @@ void Exchange::on_request_deadline() {
         return response_.answer_failure(Error(Errc::timeout, "a request that spans both clusters timed out"),
                                         Applied::unknown);
     }
+    if (flags_.waits_for_clock) return refuse_for_clock();
     if (flags_.waits_for_disk) {
         gates_.count_failure();
         return refuse(cql::ErrorCode::overloaded,
@@ -619,6 +648,8 @@ void Exchange::finish() {
         // Rows that only the target serves are never shadowed again.
         if (primary_.side() == routing::Side::source) shard_.context().follow_ups->expect_unshadowed();
     }
+    if (flags_.waits_for_clock) [[unlikely]]
+        Shard::here().cancel(clock_timer_);
     primary_.reset();
     gates_.reset();
     if (has_write) write_.reset();

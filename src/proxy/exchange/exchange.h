@@ -25,8 +25,8 @@ struct SplitRequest;
 ///                                          ├→ primary Leg ───────────────┼→ ResponseWriter → finish
 ///                                          └→ primary Leg, MirroredWrite ┘
 ///
-/// A request that waits for the schema, a leader, its turn or a fence is planned and routed again afterwards. Every
-/// request gets exactly one response. A mirrored write may outlive its response.
+/// A request that waits for the schema, a clock, a leader, its turn or a fence is planned and routed again afterwards.
+/// Every request gets exactly one response. A mirrored write may outlive its response.
 ///
 /// Exchanges belong to the ExchangePool of their shard, which reuses them with their buffers.
 class Exchange final : MirroredWrite::Coordinator, ScopeGate::Waiter, Forwarder::Listener {
@@ -93,6 +93,7 @@ class Exchange final : MirroredWrite::Coordinator, ScopeGate::Waiter, Forwarder:
         bool is_split = false;      ///< run_split() owns the request
         bool waits_for_schema = false;
         bool waits_for_disk = false;  ///< its tables are not announced yet
+        bool waits_for_clock = false;  ///< `clock_timer_` is set
         bool has_refreshed_schema = false;
         bool is_schema_current = false;  ///< that reload has succeeded
         bool asked_both = false;         ///< the other cluster was asked for a trace or a PREPARE
@@ -103,6 +104,7 @@ class Exchange final : MirroredWrite::Coordinator, ScopeGate::Waiter, Forwarder:
     bool check_decoded(const std::optional<DecodeFailure>& failure);
     bool admit_unknown_table();
     bool route(Phases& phases);
+    bool await_clock();
     bool serve_here(const Phases& phases);
     bool check_login(const Phases& phases);
     bool screen();
@@ -133,6 +135,7 @@ class Exchange final : MirroredWrite::Coordinator, ScopeGate::Waiter, Forwarder:
     void advance() override;
     /// Ends a request that was sent nowhere.
     void refuse(cql::ErrorCode code, std::string_view why);
+    void refuse_for_clock();
     void finish() override;
 
     // With thousands of requests in flight, each line that a request touches is a cache miss. What every request uses
@@ -147,6 +150,7 @@ class Exchange final : MirroredWrite::Coordinator, ScopeGate::Waiter, Forwarder:
     ClientRequest request_;
 
     MirroredWrite write_;
+    TimerId clock_timer_ = 0;
     SplitRequest* split_ = nullptr;         ///< valid while Flags::is_split
     std::unique_ptr<Forwarder> forwarder_;  ///< created at its first use
 };

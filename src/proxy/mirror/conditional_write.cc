@@ -1,15 +1,22 @@
 #include "proxy/mirror/conditional_write.h"
 
-#include "proxy/request/request_rules.h"
+#include "proxy/request/write_order.h"
 #include "proxy/shard/shard_services.h"
 #include "sync/io/requester.h"
 
 namespace penumbra::proxy {
 
-ConditionalWrite::ConditionalWrite(ShardServices& shard, const PlanPart& part, cql::Token token)
-    : shard_(shard),
-      order_(shard.context().partition_order),
-      key_{std::hash<std::string>()(part.keyspace) * 31 + std::hash<std::string>()(part.table), token} {}
+namespace {
+
+PartitionOrder::Key order_key_of(const ClientRequest& request) {
+    const auto& part = request.pieces.front().plan->parts.front();
+    return {std::hash<std::string>()(part.keyspace) * 31 + std::hash<std::string>()(part.table), *request.token};
+}
+
+}  // namespace
+
+ConditionalWrite::ConditionalWrite(ShardServices& shard, const ClientRequest& request)
+    : shard_(shard), request_(request), order_(shard.context().partition_order), key_(order_key_of(request)) {}
 
 bool ConditionalWrite::take_turn(Job granted) {
     const bool has_turn = order_->acquire(key_, [self = shared_from_this(), granted = std::move(granted)]() mutable {
@@ -21,10 +28,10 @@ bool ConditionalWrite::take_turn(Job granted) {
     return has_turn;
 }
 
-void ConditionalWrite::date_before_paxos(routing::Side primary) {
-    // Cassandra's ballots begin at the whole millisecond. ScyllaDB's have microseconds.
-    const std::int64_t resolution = ServerKinds::of(shard_).is_scylla(primary) ? 1 : 1000;
-    before_paxos_ = shard_.timestamps().next() / resolution * resolution;
+void ConditionalWrite::date_before_paxos() {
+    const auto primary = routing::primary_of(request_.phase);
+    const auto resolution = ballot_resolution(shard_, primary).count();
+    before_paxos_ = shard_.timestamps(primary).next() / resolution * resolution;
 }
 
 void ConditionalWrite::pass_turn() {
@@ -33,7 +40,8 @@ void ConditionalWrite::pass_turn() {
 
 void ConditionalWrite::end_turn(std::optional<std::int64_t> ballot) {
     if (state_ != State::has_turn) return;
-    effect_timestamp_ = order_->raise(key_.token, ballot.value_or(before_paxos_.value_or(shard_.timestamps().next())));
+    const auto now = shard_.timestamps(routing::primary_of(request_.phase)).next();
+    effect_timestamp_ = order_->raise(key_.token, ballot.value_or(before_paxos_.value_or(now)));
     pass_turn();
 }
 
@@ -71,7 +79,7 @@ Task<void> ConditionalWrite::run_copy(std::shared_ptr<ConditionalWrite> self, Ro
     auto ballot = co_await row.read(&shard.session(primary), levels.read, soon());
     if (!self->is_copying()) co_return;
     // A cell from the future is a client's, and hides this write.
-    if (ballot && *ballot > shard.timestamps().next() + kMaxSkew) ballot.reset();
+    if (ballot && *ballot > shard.timestamps(primary).next() + kMaxSkew) ballot.reset();
     self->end_turn(ballot);
     // Below the floor, a pending effect or a repair could win over the copy.
     if (ballot != self->effect_timestamp_ || !shard.breaker(shadow).allows(Shard::here().now())) {

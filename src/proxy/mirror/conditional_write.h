@@ -11,12 +11,14 @@
 namespace penumbra::proxy {
 
 class ShardServices;
+struct ClientRequest;
 
 /// A conditional write of a shadowed scope: its turn on the partition, the timestamp of its effect, and the copy of its
 /// cells to the shadow. It may outlive its request, and calls nothing after cancel().
 class ConditionalWrite : public std::enable_shared_from_this<ConditionalWrite> {
   public:
-    ConditionalWrite(ShardServices& shard, const PlanPart& part, cql::Token token);
+    /// `request` must have its token, and must live until cancel().
+    ConditionalWrite(ShardServices& shard, const ClientRequest& request);
 
     /// True if it has the turn now. Otherwise `granted` runs when it has.
     bool take_turn(Job granted);
@@ -25,7 +27,7 @@ class ConditionalWrite : public std::enable_shared_from_this<ConditionalWrite> {
     void end_turn(std::optional<std::int64_t> ballot = std::nullopt);
     /// Call it when the write is sent to the primary. Without a ballot, an effect that goes to the shadow at once gets
     /// the lowest ballot that the primary can choose now. Its resync then raises the cells to the real ballot.
-    void date_before_paxos(routing::Side primary);
+    void date_before_paxos();
     /// The same for a write that has changed nothing.
     void pass_turn();
     /// The primary is slow, and must not block the partition. The order of this write is unknown from now on.
@@ -53,6 +55,7 @@ class ConditionalWrite : public std::enable_shared_from_this<ConditionalWrite> {
     void end_copy(LegOutcome outcome);
 
     ShardServices& shard_;
+    const ClientRequest& request_;
     const std::shared_ptr<PartitionOrder> order_;
     const PartitionOrder::Key key_;
     State state_ = State::waiting;

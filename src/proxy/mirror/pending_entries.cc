@@ -156,7 +156,7 @@ void PendingEntries::append(PendingForm form, const WriteOutcome& outcome) {
 
 sync::Effect PendingEntries::effect(const WriteOutcome& outcome) const {
     const EffectRisks risks{request_.flags.is_backdated, has_unrepeatable_values(request_, shard_)};
-    return effect_of(request_, outcome, risks, shard_.timestamps());
+    return effect_of(request_, outcome, risks, shard_.timestamps(outcome.primary.side));
 }
 
 void PendingEntries::append_resyncs(const WriteOutcome& outcome) {
@@ -173,7 +173,7 @@ void PendingEntries::append_resyncs(const WriteOutcome& outcome) {
             has_effect ? builder.resyncs(share_of(whole, request_.pieces, scopes, scope)) : builder.resyncs();
         if (has_hidden_writes) {
             builder.add_hidden_writes(entries, sync::element_times(shard_.session(outcome.primary.side)),
-                                      Shard::here().now(), shard_.timestamps());
+                                      Shard::here().now(), shard_.timestamps(outcome.primary.side));
         }
         if (scope == scopes.front()) progress_.appends_in_flight = JournalEntries::count(entries, scopes);
         // The statements go first, because the resyncs of their rows wait for them.
@@ -347,9 +347,9 @@ bool PendingEntries::append_follow_ups(const WriteOutcome& outcome) {
     }
     if (outcome.shadow.outcome == LegOutcome::unknown && adds_to_lists(request_, outcome.direct_effect)) {
         const auto& piece = request_.pieces.front();
-        const std::optional given = outcome.direct_effect
-                                        ? outcome.direct_effect->timestamp()
-                                        : effect_timestamp(request_, outcome.conditional, shard_.timestamps());
+        const std::optional given = outcome.direct_effect ? outcome.direct_effect->timestamp()
+                                                          : effect_timestamp(request_, outcome.conditional,
+                                                                             shard_.timestamps(outcome.primary.side));
         terms.list_timestamp = std::max(given, oldest_timestamp(*piece.plan, piece.values, std::nullopt));
     }
     terms.is_confirmed = outcome.primary.outcome == LegOutcome::ok;

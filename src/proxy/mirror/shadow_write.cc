@@ -102,8 +102,7 @@ bool ShadowWrite::take_turn() {
         return true;
     request_.find_token(shard_.scratch());
     if (!request_.token) return true;
-    conditional_ =
-        std::make_shared<ConditionalWrite>(shard_, request_.pieces.front().plan->parts.front(), *request_.token);
+    conditional_ = std::make_shared<ConditionalWrite>(shard_, request_);
     return conditional_->take_turn([this] { owner_.start(); });
 }
 
@@ -134,7 +133,7 @@ void ShadowWrite::begin() {
     if (state_.compares_lists || mirroring == Mirroring::resync) register_list_write();
     if (!conditional_) return;
     arm_deadline();  // bounds its turn
-    if (may_send_effect()) conditional_->date_before_paxos(routing::primary_of(request_.phase));
+    if (may_send_effect()) conditional_->date_before_paxos();
 }
 
 bool ShadowWrite::is_authorized() const {
@@ -215,7 +214,7 @@ bool ShadowWrite::may_send_effect() const {
 
 void ShadowWrite::make_direct_effect() {
     std::vector<sync::EffectWrite> writes;
-    const auto timestamp = effect_timestamp(request_, conditional_.get(), shard_.timestamps());
+    const auto timestamp = effect_timestamp(request_, conditional_.get(), shard_.timestamps(primary_.side()));
     for (const auto& piece : request_.pieces) append_effect_writes(piece, timestamp, writes);
     direct_effect_ = DirectEffect::make(std::move(writes));
     leg_.substitute(direct_effect_.get());

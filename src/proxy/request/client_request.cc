@@ -121,6 +121,7 @@ void ClientRequest::reset() {
     recycle(frame);
     pieces.clear();
     timestamp.reset();
+    token.reset();
     page_side.reset();
     deadline.cancel();
     flags = {};

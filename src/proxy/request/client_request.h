@@ -69,6 +69,7 @@ struct ClientRequest {
         bool is_drawn = false;        ///< see kDrawnRead
         bool was_shadowed = false;    ///< see kWasShadowed
         bool meets_repair = false;    ///< it has passed an expired hold of its partition
+        bool is_ordered = false;      ///< earliest_start() has seen the writes that succeeded before it
         bool is_backdated = false;    ///< see is_backdated(); set for a mirrored write
     };
 

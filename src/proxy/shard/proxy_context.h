@@ -11,6 +11,7 @@
 #include "proxy/forward/followers.h"
 #include "proxy/plan/prepared.h"
 #include "proxy/shard/abandoned_writes.h"
+#include "proxy/shard/latest_timestamps.h"
 #include "proxy/shard/list_writes.h"
 #include "proxy/shard/partition_order.h"
 #include "proxy/shard/proxy_options.h"
@@ -60,6 +61,7 @@ struct ProxyContext {
     sync::FollowUps* follow_ups = nullptr;
     std::shared_ptr<sync::Senders> senders = std::make_shared<sync::Senders>();
     std::shared_ptr<PartitionOrder> partition_order = std::make_shared<PartitionOrder>();
+    std::shared_ptr<LatestTimestamps> latest_timestamps = std::make_shared<LatestTimestamps>();
     std::shared_ptr<ListWrites> list_writes = std::make_shared<ListWrites>();
     std::shared_ptr<AbandonedWrites> abandoned_writes = std::make_shared<AbandonedWrites>();
     LoginVerifiers* login_verifiers = nullptr;

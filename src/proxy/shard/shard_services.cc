@@ -34,7 +34,7 @@ ShardServices::ShardServices(ProxyContext& context, routing::RouterPtr router)
              .served = context.served->add_shard(),
              .journal_demand = context.journal_demand->add_shard(),
              .recent_wall_micros = Shard::here().clock().wall_micros()},
-      timestamps_(Shard::here().clock()) {
+      timestamps_{Timestamps(Shard::here().clock()), Timestamps(Shard::here().clock())} {
     set_router(std::move(router));
     for (std::size_t side = 0; side < 2; ++side) {
         pools_[side] = &context.clusters[side]->pool();
@@ -46,7 +46,10 @@ ShardServices::ShardServices(ProxyContext& context, routing::RouterPtr router)
 }
 
 void ShardServices::set_router(routing::RouterPtr router) {
-    if (router_ && router->epoch() != router_->epoch()) epoch_began_ = Shard::here().clock().wall_micros();
+    if (router_ && router->epoch() != router_->epoch()) {
+        epoch_began_ = Shard::here().clock().wall_micros();
+        primary_changes_.add(*router_, *router, timestamps_, fleet_.has_value());
+    }
     router_ = std::move(router);
     schemas_ = {context_.clusters[0]->schema(), context_.clusters[1]->schema()};
 }

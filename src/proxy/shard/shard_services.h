@@ -13,6 +13,7 @@
 #include "proxy/shard/intake.h"
 #include "proxy/shard/login_generations.h"
 #include "proxy/shard/login_trials.h"
+#include "proxy/shard/primary_changes.h"
 #include "proxy/shard/proxy_context.h"
 #include "proxy/shard/request_progress.h"
 #include "proxy/shard/scope_gates.h"
@@ -123,7 +124,8 @@ class ShardServices {
     Speculation& speculation() { return speculation_; }
     WritePatience& write_patience() { return write_patience_; }
     RequestProgress& progress() { return progress_; }
-    Timestamps& timestamps() { return timestamps_; }
+    Timestamps& timestamps(routing::Side primary) { return timestamps_[static_cast<std::size_t>(primary)]; }
+    PrimaryChanges& primary_changes() { return primary_changes_; }
     /// Distinguishes the timeuuids of this shard from all others.
     std::uint64_t uuid_node() const { return uuid_node_; }
     /// These two are scratch space for one call.
@@ -166,7 +168,8 @@ class ShardServices {
     WritePatience write_patience_;
     Gate tasks_;
     ShardStats stats_;
-    Timestamps timestamps_;
+    std::array<Timestamps, 2> timestamps_;
+    PrimaryChanges primary_changes_;
     ShadowBreaker breakers_[2];
     std::uint64_t uuid_node_ = 0;
     ShardLogins logins_{context_.options.logins, LoginTrials(tasks_)};

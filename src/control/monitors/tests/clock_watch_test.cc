@@ -33,34 +33,54 @@ struct Watched {
 
 TEST(ClockWatch, ClocksThatAgreeAreLeftAlone) {
     Watched world;
-    world.source.ahead = -300ms;
     world.measure();
-    EXPECT_EQ(world.watch.lead(), 0ns);
-    EXPECT_EQ(world.data_plane.lead, 0ns);
-    EXPECT_NEAR(static_cast<double>(world.watch.of(Side::source)->ahead.count()), -3e8, 5e6);
+    for (const auto& lead : world.data_plane.leads) {
+        EXPECT_EQ(lead.fastest, 0ns);
+        EXPECT_LE(lead.slowest, 0ns);
+        EXPECT_GE(lead.slowest, -1ms);
+    }
     EXPECT_LT(world.watch.of(Side::target)->uncertainty, 100ms);
 }
 
-TEST(ClockWatch, TimestampsRunAheadAsFarAsACluster) {
+TEST(ClockWatch, TimestampsFollowEachClusterAlone) {
     Watched world;
+    const auto& [source, target] = world.data_plane.leads;
     world.target.ahead = 200ms;
-    world.source.ahead = 50ms;
+    world.source.ahead = -300ms;
     world.measure();
-    EXPECT_GE(world.data_plane.lead, 200ms) << "never behind what the target gave out";
-    EXPECT_LT(world.data_plane.lead, 300ms);
+    EXPECT_NEAR(static_cast<double>(world.watch.of(Side::source)->ahead.count()), -3e8, 5e6);
+    EXPECT_EQ(source.fastest, -299ms) << "a server rounds its time down to the millisecond";
+    EXPECT_LE(source.slowest, -300ms);
+    EXPECT_EQ(target.fastest, 201ms);
     // One that is gone may come back, and what it gave out before it went is still there.
     world.target.down = true;
     world.measure();
-    EXPECT_GE(world.data_plane.lead, 200ms);
+    EXPECT_EQ(target.fastest, 201ms);
     world.target.down = false;
     world.target.ahead = 0us;
     world.measure();
-    EXPECT_GE(world.data_plane.lead, 50ms);
-    EXPECT_LT(world.data_plane.lead, 150ms);
+    EXPECT_EQ(target.fastest, 0ns);
+    EXPECT_EQ(source.fastest, -299ms);
 }
 
-TEST(ClockWatch, TimestampsRunAheadAsFarAsAnotherProxy) {
+TEST(NodeClocks, AMeasurementBoundsAllNodesExceptOneThatIsFarOff) {
+    testing::FakeCluster cluster{"5.0.5"};
+    cluster.nodes_ahead = {0ms, 80ms, -120ms, 30s, 0ms};
+    const ManualClock clock;
+    Shard shard("control", clock);
+    NodeClocks nodes(cluster);
+    run_here(shard, [](NodeClocks* all) -> Task<void> { co_await all->measure(Deadline::never()); }(&nodes));
+    const auto ours = host_offset(clock);
+    EXPECT_TRUE(nodes.differs_from(ours));
+    const auto found = nodes.extremes({ours + 30s, ours + 30s + 1ms}, ours, 1s);
+    EXPECT_EQ(found.fastest.high - ours, 81ms);
+    EXPECT_EQ(found.slowest - ours, -120ms);
+    EXPECT_EQ(nodes.extremes({ours + 5s, ours + 6s}, ours, 1s).slowest - ours, 5s) << "a clock was set since";
+}
+
+TEST(ClockWatch, TimestampsFollowAnotherProxyUnlessTheClusterContradictsIt) {
     testing::FakeCluster source{"4.1.9"}, target{"5.0.5"};
+    source.down = true;
     testing::FakeDataPlane data_plane;
     Nanos ahead = 400ms;
     ClockWatch::Options options;
@@ -69,13 +89,14 @@ TEST(ClockWatch, TimestampsRunAheadAsFarAsAnotherProxy) {
     const ManualClock clock;
     Shard shard("control", clock);
     run_here(shard, watch.measure());
-    EXPECT_EQ(data_plane.lead, 400ms);
+    EXPECT_EQ(data_plane.leads[0].fastest, 400ms);
+    EXPECT_EQ(data_plane.leads[1].fastest, 1ms);
     ahead = 100ms;
     run_here(shard, watch.follow_own_clock());
-    EXPECT_EQ(data_plane.lead, 100ms);
+    EXPECT_EQ(data_plane.leads[0].fastest, 100ms);
     ahead = std::chrono::hours(2);
     run_here(shard, watch.follow_own_clock());
-    EXPECT_EQ(data_plane.lead, 0ns) << "that one is wrong";
+    EXPECT_EQ(data_plane.leads[0].fastest, 0ns) << "that one is wrong";
 }
 
 TEST(ClockWatch, AnAnswerThatWasLongOnItsWayIsNotBelievedOverASharperOne) {
@@ -83,13 +104,13 @@ TEST(ClockWatch, AnAnswerThatWasLongOnItsWayIsNotBelievedOverASharperOne) {
     const UnsetClock clock;
     world.target.ahead = 30ms;
     world.measure(clock);
-    const auto lead = world.watch.lead();
+    const auto lead = world.data_plane.leads[1].fastest;
     EXPECT_GE(lead, 30ms);
     EXPECT_LT(lead, 60ms);
     // It hears of the request at the end of a stall, so that its clock seems to be half of that further ahead.
     world.target.slow = 200ms;
     world.measure(clock);
-    EXPECT_NEAR(static_cast<double>(world.watch.lead().count()), static_cast<double>(lead.count()), 1e6);
+    EXPECT_NEAR(static_cast<double>(world.data_plane.leads[1].fastest.count()), static_cast<double>(lead.count()), 1e6);
 }
 
 TEST(ClockWatch, WhenOurOwnClockIsSetWhatWasMeasuredIsSetWithIt) {
@@ -97,26 +118,26 @@ TEST(ClockWatch, WhenOurOwnClockIsSetWhatWasMeasuredIsSetWithIt) {
     ManualClock clock;
     Shard shard("control", clock);
     run_here(shard, world.watch.measure());
-    EXPECT_EQ(world.watch.lead(), 0ns);
+    EXPECT_EQ(world.data_plane.leads[0].fastest, 0ns);
     clock.set_wall(clock.wall_micros() - 300'000);
     run_here(shard, world.watch.follow_own_clock());
-    EXPECT_GE(world.data_plane.lead, 300ms) << "the clusters' clocks are where they were";
-    EXPECT_LT(world.data_plane.lead, 310ms);
+    EXPECT_GE(world.data_plane.leads[0].fastest, 300ms) << "the clusters' clocks are where they were";
+    EXPECT_LT(world.data_plane.leads[0].fastest, 310ms);
     clock.set_wall(clock.wall_micros() + 300'000);
     run_here(shard, world.watch.follow_own_clock());
-    EXPECT_EQ(world.data_plane.lead, 0ns);
+    EXPECT_EQ(world.data_plane.leads[0].fastest, 0ns);
 }
 
 TEST(ClockWatch, AClockThatIsWrongIsNotFollowed) {
     Watched world;
     world.target.ahead = std::chrono::hours(2);
     world.measure();
-    EXPECT_EQ(world.data_plane.lead, 0ns);
+    EXPECT_EQ(world.data_plane.leads[1].fastest, 0ns);
     metrics::MetricWriter out;
     world.watch.collect(out);
     EXPECT_NE(out.text().find("penumbra_cluster_clock_ahead_seconds{cluster=\"target\"} 7"), std::string::npos)
         << out.text();
-    EXPECT_NE(out.text().find("penumbra_timestamp_lead_seconds 0"), std::string::npos);
+    EXPECT_NE(out.text().find("penumbra_timestamp_lead_seconds{cluster=\"target\"} 0"), std::string::npos);
 }
 
 /// The fake clusters tell the host's time plus their `ahead`.
@@ -148,7 +169,7 @@ TEST(ClockWatch, AStepAwayFromTheClustersIsReportedAndNotFollowed) {
         world.look();
         world.measure();
         EXPECT_EQ(world.moved(), 0us);
-        EXPECT_EQ(world.data_plane.lead, 0ns);
+        EXPECT_EQ(world.data_plane.leads[0].fastest, 0ns);
         EXPECT_EQ(world.watch.of(Side::source)->ahead, -step) << "the alert is about the host";
         world.step_host(-step);
         world.look();
@@ -165,7 +186,7 @@ TEST(ClockWatch, AStepWithinTheAllowedSkewIsFollowedWithoutAQuestion) {
     world.step_host(-300ms);
     world.look();
     EXPECT_EQ(world.moved(), -300ms);
-    EXPECT_GE(world.data_plane.lead, 300ms);
+    EXPECT_GE(world.data_plane.leads[0].fastest, 300ms);
 }
 
 TEST(ClockWatch, AStepTowardsTheClustersIsFollowed) {
@@ -177,7 +198,7 @@ TEST(ClockWatch, AStepTowardsTheClustersIsFollowed) {
     world.step_host(20s);
     world.look();
     EXPECT_EQ(world.moved(), 20s);
-    EXPECT_LT(world.data_plane.lead, 11s);
+    EXPECT_LT(world.data_plane.leads[0].fastest, 11s);
 }
 
 TEST(ClockWatch, TheStepAfterAPauseOfTheMachineRequiresOneFreshReading) {
@@ -213,7 +234,7 @@ TEST(ClockWatch, TheTimeOfTwoClustersThatAgreeReplacesAWrongOne) {
     world.measure();
     world.look();
     EXPECT_EQ(world.moved(), -1h);
-    EXPECT_GE(world.data_plane.lead, 100ms);
+    EXPECT_GE(world.data_plane.leads[1].fastest, 100ms);
     EXPECT_EQ(world.watch.of(Side::source)->ahead, -1h);
     world.step_host(-1h + 50ms);
     world.look();

@@ -301,11 +301,12 @@ TEST(Timestamps, RunAheadAsFarAsTheyAreTold) {
     auto client = world.client();
     client->run(insert(1));
     const auto before = *world.source->applied.back().timestamp;
-    world.loop.run_void([&] { return world.proxy->lead_timestamps(5s); });
+    world.loop.run_void([&] { return world.proxy->lead_timestamps({ClockLead{5s, 5s}, ClockLead{50s, 50s}}); });
     client->run(insert(2));
     const auto ahead = *world.source->applied.back().timestamp;
     EXPECT_GE(ahead, before + 4'900'000);
-    world.loop.run_void([&] { return world.proxy->lead_timestamps(0s); });
+    EXPECT_LT(ahead, before + 49'000'000) << "the target is not the primary";
+    world.loop.run_void([&] { return world.proxy->lead_timestamps({}); });
     client->run(insert(3));
     EXPECT_GT(*world.source->applied.back().timestamp, ahead) << "never back";
 }

@@ -36,7 +36,7 @@ class WriteToBoth : public RequestParts {
         on([this, is_shared] {
             request.flags.is_shared = is_shared;
             request.flags.is_mirrored = true;
-            request.timestamp = shard->timestamps().next();
+            request.timestamp = shard->timestamps(routing::Side::source).next();
             EXPECT_TRUE(owner.write.emplace(*shard, request, *primary, *response, owner).begin());
             primary->adopt({Side::source, LegOutcome::ok});
             owner.write->on_primary_adopted();

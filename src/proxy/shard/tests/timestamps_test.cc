@@ -13,7 +13,7 @@ TEST(ShardTimestamps, IncreaseWhileTheClockStandsOrGoesBack) {
     EXPECT_EQ(timestamps.next(), first + 1);
     clock.set_wall(first - 1000);
     EXPECT_EQ(timestamps.next(), first + 2);
-    timestamps.set_lead(Millis(5));
+    timestamps.set_lead({Millis(5), Millis(4)});
     EXPECT_EQ(timestamps.next(), first + 4000);
 }
 
