@@ -34,6 +34,12 @@ class Migration:
 
         assert comes_true(is_in_step, 180), self.show()
 
+    def expect_ready(self) -> None:
+        """A failover becomes `safe` without a command of the operator, and then a verify finds nothing."""
+        shadow = "source" if self.show()["phase"] == "target_primary" else "target"
+        assert comes_true(lambda: self._plan_failover(shadow)["verdict"] == "safe", NOTICE), self._plan_failover(shadow)
+        self._process.cli("verify", self.name)
+
     def change_primary(self, unless_refused_for: str | None = None) -> None:
         """A refusal protects the application too, but a closed gate must name the given cause."""
         if unless_refused_for is None:
@@ -50,11 +56,15 @@ class Migration:
         """The operator goes ahead, unless the dry run withholds `safe` and names the given cause."""
 
         def warns() -> bool:
-            request = {"to": "target", "migrations": [self.name], "dry_run": True}
-            (plan,) = self._process.http("POST", "/v1/failover", request)[1]["migrations"]
+            plan = self._plan_failover("target")
             return plan["verdict"] not in ("safe", "pending") and unless_warned_of in json.dumps(plan)
 
         if unless_warned_of and comes_true(warns, NOTICE):
             return
         self._process.cli("failover", self.name, "--to", "target", "--force")
         assert self.show()["phase"] == "target_primary"
+
+    def _plan_failover(self, to: str) -> dict:
+        request = {"to": to, "migrations": [self.name], "dry_run": True}
+        (plan,) = self._process.http("POST", "/v1/failover", request)[1]["migrations"]
+        return plan

@@ -14,5 +14,11 @@ def delete(number: int) -> str:
     return f"DELETE FROM {{table}} WHERE system_domain_id = {OWNER} AND id = {number}"
 
 
+def tag(number: int, name: str, ttl: int = 0, timestamp: int | None = None) -> str:
+    using = f"USING TTL {ttl}" + (f" AND TIMESTAMP {timestamp}" if timestamp else "")
+    row = f"system_domain_id = {OWNER} AND id = {number}"
+    return f"UPDATE {{table}} {using} SET tags = tags + {{{{'{name}'}}}} WHERE {row}"
+
+
 def read(application) -> list[int]:
     return [row.id for row in application.session.execute(READ.format(table=application.table))]

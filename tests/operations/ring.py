@@ -32,13 +32,13 @@ class Ring:
         self.name = f"{support.PREFIX}-operations-{side}"
         self.addresses = [f"{support.NET}.{first + node - 1}" for node in NODES]
         self._version = version
+        self._is_kept = support.keeps_clusters()
         self._cleanup = contextlib.ExitStack()
 
     def start(self) -> None:
         shape = ("--version", self._version, "--address", self.addresses[0], "--nodes", str(len(NODES)), "--auth")
         self.cluster = CassandraCluster.up(self.name, *shape, QUICK_ROTATION, PATIENT_JOIN)
-        if not support.keeps_clusters():
-            self._cleanup.callback(self.cluster.down)
+        self._cleanup.callback(lambda: self._is_kept or self.cluster.down())
         self._admin = connect(self.addresses, SUPERUSER)
         self._cleanup.callback(self._disconnect)
         self._wait_until_joined()
@@ -92,6 +92,12 @@ class Ring:
 
     def restart(self, node: int) -> None:
         self.cluster.do("restart", "--node", str(node))
+        self._wait_until_whole()
+
+    def upgrade(self, node: int, version: str) -> None:
+        """No later run can use this cluster, so it is not kept."""
+        self._is_kept = False
+        self.cluster.do("upgrade", "--node", str(node), "--version", version)
         self._wait_until_whole()
 
     def leave_and_join(self, node: int) -> None:

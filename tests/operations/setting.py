@@ -56,11 +56,15 @@ class Setting:
         self.twins = self.start_twins(self.login)
         self.twins.go_on()
         if phase:
-            self.process.cli("migration", "create", "shop", "--table", f"{self._moving}.*")
-            self.process.cli("run", "shop", "--until", phase, "--wait")
-            self.process.cli("verify", "shop")
-            self.migration = Migration(self.process, "shop")
-            self.migration.wait_in_step()
+            self.migrate(phase)
+
+    def migrate(self, phase: str, *flags: str) -> None:
+        """Creates the migration with these flags, and takes it to the phase."""
+        self.process.cli("migration", "create", "shop", "--table", f"{self._moving}.*", *flags)
+        self.process.cli("run", "shop", "--until", phase, "--wait")
+        self.process.cli("verify", "shop")
+        self.migration = Migration(self.process, "shop")
+        self.migration.wait_in_step()
 
     def create_user(
         self, name: str, rights: tuple[str, ...] = ("SELECT", "MODIFY"), sides: tuple[str, ...] = SIDES

@@ -31,8 +31,9 @@ class Cluster:
         self.name = name
         self.home = base / name
         self.shape = shape
+        upgraded = shape.get("node_versions", {})
         self.nodes = [Node(NodeSpec(
-            cluster=name, version=shape["version"], number=i + 1,
+            cluster=name, version=upgraded.get(str(i + 1), shape["version"]), number=i + 1,
             address=address_after(shape["address"], i), port=shape["port"], seed=shape["address"],
             heap=shape["heap"], datacenter=shape["datacenter"], auth=shape["auth"], tls=shape["tls"],
             settings=shape["settings"], jvm=shape["jvm"],
@@ -48,6 +49,13 @@ class Cluster:
             raise ToolError(f"{base / name / 'cluster.json'} cannot be read ({error!r}): "
                             f"remove {base / name} once none of its nodes runs") from None
 
+    def with_version(self, changed: Node, version: str) -> Cluster:
+        """The node starts with another release. That is the cluster's version once all nodes have it."""
+        versions = {str(node.spec.number): version if node is changed else node.spec.version for node in self.nodes}
+        shared = version if set(versions.values()) == {version} else self.shape["version"]
+        others = {number: one for number, one in versions.items() if one != shared}
+        return Cluster(self.home.parent, self.name, self.shape | {"version": shared, "node_versions": others})
+
     def save(self) -> None:
         self.home.mkdir(parents=True, exist_ok=True)
         temporary = self.home / "cluster.json.new"
@@ -58,7 +66,7 @@ class Cluster:
 
     def start(self, nodes: list[Node], say: Callable[[str], None]) -> None:
         """Starts these nodes one after the other, as Cassandra wants nodes to join, and waits until all is usable."""
-        java, lib = java_for(self.shape["version"]), fetch(self.shape["version"])
+        programs = {version: (fetch(version), java_for(version)) for version in {node.spec.version for node in nodes}}
         for node in nodes:
             # All ports before the first node: half a cluster is no use to anyone.
             spec = node.spec
@@ -73,8 +81,8 @@ class Cluster:
             for node in nodes:
                 begin = time.monotonic()
                 started.append(node)
-                node.start(lib, java)
-                what = f"node {node.spec.number} of {self.name} ({RELEASES[self.shape['version']]})"
+                node.start(*programs[node.spec.version])
+                what = f"node {node.spec.number} of {self.name} ({RELEASES[node.spec.version]})"
                 wait_until(lambda node=node: self._answers(node, is_last=node is nodes[-1]), probe.NotReady, node.died,
                            START_TIMEOUT, what)
                 say(f"{self.name}: node {node.spec.number} accepts CQL on {node.spec.address}:{node.spec.port} "
@@ -159,6 +167,7 @@ class Cluster:
                 "cert": str(tls / "client.pem"), "key": str(tls / "client.key")},
             "directory": str(self.home),
             "nodes": [{"node": node.spec.number, "address": node.spec.address, "port": node.spec.port,
+                       "version": RELEASES[node.spec.version],
                        "state": self._state(node), "pid": node.pid, "jmx_port": node.jmx_port if node.pid else None,
                        "log": str(node.spec.log)} for node in self.nodes],
         }
@@ -262,6 +271,18 @@ def _restart(base: Path, options: argparse.Namespace) -> int:
     return _print(options, [cluster.describe()])
 
 
+def _upgrade(base: Path, options: argparse.Namespace) -> int:
+    cluster = _existing(base, options.name)
+    fetch(options.version)  # A failed download must not leave a node down.
+    for number in [node.spec.number for node in _chosen(cluster, options)]:
+        node = cluster.nodes[number - 1]
+        for complaint in cluster.stop([node]):
+            _say(complaint)
+        cluster = cluster.with_version(node, options.version)
+        cluster.start([cluster.nodes[number - 1]], _say)
+    return _print(options, [cluster.describe()])
+
+
 def _signal(number: signal.Signals) -> Callable[[Path, argparse.Namespace], int]:
     def command(base: Path, options: argparse.Namespace) -> int:
         cluster = _existing(base, options.name)
@@ -275,8 +296,8 @@ def _signal(number: signal.Signals) -> Callable[[Path, argparse.Namespace], int]
 
 def _nodetool(base: Path, options: argparse.Namespace) -> int:
     cluster = _existing(base, options.name)
-    version = cluster.shape["version"]
-    return _chosen(cluster, options)[0].nodetool(fetch(version), java_for(version), options.arguments)
+    node = _chosen(cluster, options)[0]
+    return node.nodetool(fetch(node.spec.version), java_for(node.spec.version), options.arguments)
 
 
 def _status(base: Path, options: argparse.Namespace) -> int:
@@ -284,7 +305,7 @@ def _status(base: Path, options: argparse.Namespace) -> int:
     return _print(options, [_existing(base, name).describe() for name in names])
 
 
-_COMMANDS = {"up": _up, "down": _down, "stop": _stop, "kill": _kill, "restart": _restart,
+_COMMANDS = {"up": _up, "down": _down, "stop": _stop, "kill": _kill, "restart": _restart, "upgrade": _upgrade,
              "pause": _signal(signal.SIGSTOP), "resume": _signal(signal.SIGCONT), "nodetool": _nodetool}
 
 
@@ -314,7 +335,7 @@ def _print(options: argparse.Namespace, clusters: list[dict]) -> int:
         print(json.dumps(clusters[0] if options.name else clusters, indent=2))
         return 0
     rows = [("CLUSTER", "VERSION", "NODE", "ADDRESS", "STATE", "PID", "LOG")]
-    rows += [(c["name"], c["version"], str(n["node"]), f"{n['address']}:{n['port']}", n["state"], str(n["pid"] or "-"),
+    rows += [(c["name"], n["version"], str(n["node"]), f"{n['address']}:{n['port']}", n["state"], str(n["pid"] or "-"),
               n["log"]) for c in clusters for n in c["nodes"]]
     widths = [max(len(row[i]) for row in rows) for i in range(len(rows[0]))]
     for row in rows:
@@ -377,6 +398,9 @@ def _parser() -> argparse.ArgumentParser:
                       node=True, output=True)
     restart.add_argument("--set", action="append", default=[], type=_setting, metavar="KEY=VALUE",
                          help="change a setting of cassandra.yaml, as with `up`")
+    upgrade = command("upgrade", "restart one node after the other with another release, and keep their data",
+                      node=True, output=True)
+    upgrade.add_argument("--version", choices=tuple(RELEASES), required=True)
     command("pause", "freeze nodes (SIGSTOP): connections stay open, but nothing responds", node=True)
     command("resume", "resume paused nodes (SIGCONT)", node=True)
     nodetool = command("nodetool", "run Cassandra's nodetool on a node (the first, or --node)", node=True)
