@@ -321,6 +321,23 @@ TEST_F(ClusterTest, FindsTheNewestVersionThatAllItsNodesSpeak) {
     loop.until([this] { return cluster->newest_version() == cql::ProtocolVersion::v4; });
 }
 
+TEST_F(ClusterTest, HasTheFeaturesOfItsOldestScyllaNodeThroughAnUpgradeAndARollback) {
+    const std::string old_release = "TABLETS", new_release = "TABLETS,WRITETIME_TTL_INDIVIDUAL_ELEMENT";
+    for (auto& node : nodes) node->shards = LyingServer::Shards{.has_port = false};
+    nodes[0]->supported_features = new_release;
+    nodes[1]->supported_features = old_release;
+    ASSERT_TRUE(start());
+    EXPECT_EQ(cluster->schema()->features(), cql::Features{"TABLETS"});
+    for (const bool is_upgraded : {true, false}) {
+        loop.on([&] {
+            nodes[1]->supported_features = is_upgraded ? new_release : old_release;
+            nodes[0]->push(cql::NodeEvent{
+                "STATUS_CHANGE", "UP", {cql::InetAddress::parse("127.0.0.1").value(), nodes[1]->port()}});
+        });
+        loop.until([&] { return cluster->schema()->features().contains(cql::feature::kElementTimes) == is_upgraded; });
+    }
+}
+
 TEST_F(ClusterTest, OnlyNodesOfTheLocalDataCentreAreUsed) {
     nodes[1]->datacenter = "far";
     ASSERT_TRUE(start());

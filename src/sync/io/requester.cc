@@ -120,7 +120,8 @@ Failure classify(const Error& error) {
     if (is_auth_outage(error)) return Failure::passing;
     if (is_too_old_for_cdc(error)) return Failure::refused;
     // A node was rolled back to Cassandra 4. The next Requester does not ask for the times of elements.
-    if (error.code == Errc::server && error.what.contains("writeTime on non-frozen")) return Failure::passing;
+    if (error.code == Errc::server && error.what.contains("selection function") && error.what.contains("on non-frozen"))
+        return Failure::passing;
     // Cassandra reports this limit of a filtered read as an overload, and it would never pass.
     if (error.code == Errc::server && error.what.find("Replica filtering protection") != std::string::npos)
         return Failure::refused;

@@ -251,6 +251,10 @@ void Cluster::lose_view_rows() {
     state_->views_lost_at = options().clock->wall_micros();
 }
 
+void Cluster::set_release(std::size_t node, Release release) {
+    state_->set_release(node, release);
+}
+
 void Cluster::set_sync_period(std::string period) {
     state_->sync_period = std::move(period);
 }

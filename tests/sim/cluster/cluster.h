@@ -84,6 +84,8 @@ class Cluster {
     void remove(std::size_t node, Streaming streaming = Streaming::yes);
     /// As remove() and join(), but the spare takes the tokens of the dead node.
     void replace(std::size_t dead, std::size_t spare);
+    /// Upgrades a node or rolls it back. Call it while the node does not run.
+    void set_release(std::size_t node, Release release);
     /// Each replica drops the partitions that it no longer owns.
     void cleanup();
 

@@ -254,6 +254,7 @@ class LyingServer {
     std::string datacenter = "dc1";
     std::string rack = "r1";
     std::string release_version = "4.1.9";
+    std::string supported_features;    ///< set it on all nodes or on none
     std::vector<std::int64_t> tokens;  ///< empty: one made of the port
 
     /// Recorded answers, by "OPTIONS" or by what the text of a read of a system table contains: they come before its
@@ -719,10 +720,11 @@ class LyingServer {
         return true;
     }
 
-    static void add_node_columns(cql::RowsBuilder& rows) {
+    void add_node_columns(cql::RowsBuilder& rows) const {
         rows.add_column("data_center", SchemaRows::text());
         rows.add_column("rack", SchemaRows::text());
         rows.add_column("release_version", SchemaRows::text());
+        if (!supported_features.empty()) rows.add_column("supported_features", SchemaRows::text());
         rows.add_column("host_id", cql::scalar(cql::TypeKind::uuid));
         rows.add_column("tokens", cql::set_of(SchemaRows::text()));
     }
@@ -730,6 +732,7 @@ class LyingServer {
         rows.add(cql::encode_text(datacenter));
         rows.add(cql::encode_text(rack));
         rows.add(cql::encode_text(release_version));
+        if (!supported_features.empty()) rows.add(cql::encode_text(supported_features));
         rows.add(cql::encode_uuid(cql::Uuid::random(port(), 1)));
         std::vector<std::string> texts;
         for (const auto token : tokens) texts.push_back(std::to_string(token));

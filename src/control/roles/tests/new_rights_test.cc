@@ -110,5 +110,14 @@ TEST_F(NewRights, AClusterWithoutAnAuthorizerUnmasks) {
     EXPECT_THAT(problems(), ElementsAre(HasSubstr("UNMASK on shop.orders")));
 }
 
+TEST_F(NewRights, ARightAboutMasksCountsOnlyOnATableThatHasOne) {
+    source.has_masks = target.has_masks = true;
+    target.roles["ann"].grants.emplace("UNMASK", "<keyspace shop>");
+    target.roles["ann"].grants.emplace("SELECT_MASKED", "<all keyspaces>");
+    EXPECT_THAT(problems(), IsEmpty());
+    change.masked_tables = change.tables;
+    EXPECT_THAT(problems(), ElementsAre(HasSubstr("gain SELECT_MASKED"), HasSubstr("gain UNMASK")));
+}
+
 }  // namespace
 }  // namespace penumbra::control

@@ -32,5 +32,20 @@ TEST_F(StoredObservations, AWriteInFlightThatRemovesOneEndsItAtOnce) {
     EXPECT_FALSE(observations.is_stored(unsent, 100));
 }
 
+TEST(Observations, KeepTheEndOfTheLastPeriodWithHiddenElementTimes) {
+    Observations observations;
+    observations.see_element_times(false, 10);
+    EXPECT_EQ(observations.element_times_hidden_until(), std::nullopt);
+    observations.see_element_times(true, 20);
+    EXPECT_EQ(observations.element_times_hidden_until(), INT64_MAX);
+    observations.see_element_times(false, 30);
+    observations.see_element_times(false, 40);
+    EXPECT_EQ(observations.element_times_hidden_until(), 30);
+    observations.see_element_times(true, 25);  // A node is rolled back, and the clock has gone back.
+    EXPECT_EQ(observations.element_times_hidden_until(), INT64_MAX);
+    observations.see_element_times(false, 50);
+    EXPECT_EQ(observations.element_times_hidden_until(), 50);
+}
+
 }  // namespace
 }  // namespace penumbra::sync

@@ -9,6 +9,7 @@
 #include "cql/protocol/error_message.h"
 #include "cql/types/elements.h"
 #include "cql/types/scalars.h"
+#include "sync/reconcile/element_expiry.h"
 #include "sync/tests/fake_session.h"
 #include "sync/tests/shapes.h"
 
@@ -104,6 +105,32 @@ TEST_F(FragmentReplicas, AQuorumOutvotesAStaleReplica) {
     EXPECT_EQ(from.sent_at.size(), 3U);
     written = {10, 0, 0, 0};
     EXPECT_EQ(dated(), std::nullopt);
+}
+
+TEST_F(FragmentReplicas, AreReadUntilTheClusterHasEnabledWriteTimesOfElements) {
+    const auto schema = std::make_shared<cql::Schema>();
+    schema->set_features(
+        {std::string(cql::feature::kUncheckedTombstoneCompaction), std::string(cql::feature::kElementTimes)});
+    from.scylla = true;
+    from.schema_now = [schema] { return schema; };
+    from.answer = [this](const auto& asked) -> Result<cql::Rows> {
+        if (!asked.text.contains("WRITETIME")) return the_row();
+        auto refusal = testing::server_says(cql::ErrorCode::invalid);
+        refusal.what = "WRITETIME on a subscript is not supported until all nodes in the cluster are upgraded";
+        return fail(refusal);
+    };
+    written = {10, 0, 20, 20};
+    const RowKey key{cql::murmur3_token(seven), seven, false, {}};
+    RowImage image{{{0, true, seven, {}, std::nullopt, 0}}, {}};
+    const auto source = loop.run<Result<ExpirySource>>([&] {
+        WorkOptions options;
+        options.evidence.probes_ttls = true;
+        work = std::make_unique<Work>(Pair{from, to, traffic, range_lock, routing::ScopeId(1), {}, ""}, options, *stop);
+        return find_element_expiries(work.get(), TableShape::make(table, table, {}, "").value(), {{&key, &image}});
+    });
+    ASSERT_TRUE(source) << source.error().what;
+    EXPECT_TRUE(from.asked.front().text.contains("WRITETIME"));
+    EXPECT_EQ(image.cells[0].written, 20);
 }
 
 TEST_F(FragmentReplicas, TheReplicasOfATabletAreAskedFirstAndOtherNodesIfItHasMoved) {

@@ -160,5 +160,33 @@ TEST(RowDiff, AnEqualCellMayBeLaterOnTheShadowButNotInTheFuture) {
     EXPECT_THAT(later(cell(1, 10), cell(2, 11)), ElementsAre(Kind::value));
 }
 
+TEST(RowDiff, OnlyTheTimesThatAClusterHasHiddenMayDiffer) {
+    DiffLimits limits{.now_seconds = 1'000, .hidden_until = 20};
+    const auto found = [&limits](const CellImage& primary, const CellImage& shadow) {
+        const RowImage one{{primary}, {}}, other{{shadow}, {}};
+        std::vector<Kind> out;
+        for (const auto& each : compare_rows(*wide_shape(), &one, &other, limits)) out.push_back(each.kind);
+        return out;
+    };
+    const auto expiring = [](std::int64_t written, std::int64_t expires) {
+        auto element = member(1, written);
+        element.expires = expires;
+        return element;
+    };
+    EXPECT_THAT(found(member(1, 20), member(1, 10)), IsEmpty());
+    EXPECT_THAT(found(member(1, 21), member(1, 10)), ElementsAre(Kind::write_time));
+    EXPECT_THAT(found(cell(1, 20), cell(1, 10)), ElementsAre(Kind::write_time));
+    EXPECT_THAT(found(expiring(20, 2'000), expiring(10, 3'000)), ElementsAre(Kind::expiry));
+
+    limits.ruled = DiffLimits::Ruled::shadow;
+    EXPECT_THAT(found(expiring(20, 2'000), expiring(10, 3'000)), IsEmpty());
+    EXPECT_THAT(found(expiring(20, 3'000), expiring(10, 2'000)), ElementsAre(Kind::expiry)) << "it would be lost early";
+    EXPECT_THAT(found(expiring(20, 0), expiring(10, 2'000)), ElementsAre(Kind::expiry));
+    EXPECT_THAT(found(expiring(20, 2'000), expiring(10, 0)), ElementsAre(Kind::expiry));
+    EXPECT_THAT(found(expiring(21, 2'000), expiring(21, 3'000)), ElementsAre(Kind::expiry));
+    limits.ruled = DiffLimits::Ruled::primary;
+    EXPECT_THAT(found(expiring(10, 3'000), expiring(20, 2'000)), IsEmpty());
+}
+
 }  // namespace
 }  // namespace penumbra::sync

@@ -8,6 +8,19 @@
 
 namespace penumbra::sim {
 
+namespace {
+
+Release newest_release(const std::vector<Node>& nodes) {
+    return std::ranges::max_element(nodes, {}, &Node::release)->release;
+}
+
+Catalog with_system_tables(Catalog catalog, const Catalog& system) {
+    for (const auto& [name, keyspace] : system.keyspaces) catalog.keyspaces[name].tables = keyspace.tables;
+    return catalog;
+}
+
+}  // namespace
+
 ClusterState::ClusterState(ClusterOptions cluster_options)
     : options(std::move(cluster_options)),
       ids(options.seed),
@@ -19,6 +32,7 @@ ClusterState::ClusterState(ClusterOptions cluster_options)
     for (auto& node : nodes) {
         node.host_id = ids.random_uuid();
         node.datacenter = options.datacenter;
+        node.release = options.release;
     }
     for (std::size_t node = 0; node < nodes.size(); ++node) nodes[node].is_up = ring.has(node);
     roles = initial_roles();
@@ -44,6 +58,9 @@ std::size_t ClusterState::events_known_to(std::size_t node) const {
 Result<PlanPtr> ClusterState::plan_on(std::size_t node, std::string_view text, std::string_view keyspace) {
     if (const auto* const older = older_schema(node)) {
         TRY(planner.plan(text, keyspace, older->catalog));
+    }
+    if (const auto own = nodes[node].release; own < newest_release(nodes)) {
+        TRY(Planner(own).plan(text, keyspace, with_system_tables(catalog, initial_catalog())));
     }
     return planner.plan(text, keyspace, catalog);
 }
@@ -121,6 +138,15 @@ void ClusterState::restart(std::size_t node) {
     one.clients.clear();
     one.faults.older_schemas.clear();
     set_up(node, true);
+}
+
+void ClusterState::set_release(std::size_t node, Release release) {
+    nodes.at(node).release = release;
+    options.release = newest_release(nodes);
+    planner = Planner(options.release);
+    catalog = with_system_tables(catalog, initial_catalog());
+    catalog.version = ids.random_uuid();
+    options.release = std::ranges::min_element(nodes, {}, &Node::release)->release;
 }
 
 void ClusterState::replace_catalog(Catalog replacement) {

@@ -78,10 +78,12 @@ struct ClusterState {
     void set_up(std::size_t node, bool is_up);
     /// A node's process starts.
     void restart(std::size_t node);
+    /// The catalog and the planner follow the newest node.
+    void set_release(std::size_t node, Release release);
     /// Installs a catalog that no statement has made, and announces the differences.
     void replace_catalog(Catalog replacement);
 
-    const ClusterOptions options;
+    ClusterOptions options;  ///< only `release` changes, which is that of the oldest node
     Ids ids;
     const std::uint64_t paging_format;
     Ring ring;

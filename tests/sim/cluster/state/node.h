@@ -11,6 +11,7 @@
 #include "runtime/endpoint.h"
 #include "sim/store/catalog.h"
 #include "sim/store/data/replica.h"
+#include "sim/store/release.h"
 
 namespace penumbra::sim {
 
@@ -54,6 +55,7 @@ struct Undo {
 struct Node {
     cql::Uuid host_id;
     std::string datacenter;
+    Release release = Release::v5_0;
     std::int32_t gossip_generation = 0;
     bool is_up = true;                   ///< never outside the ring
     std::uint64_t connection_drops = 0;  ///< the calls of Cluster::drop_connections()

@@ -26,19 +26,23 @@ SystemRows::Values describe_node(const ClusterState& cluster, std::size_t node, 
         cluster.catalog_of(cluster.events_known_to(viewer) < cluster.events_known_to(node) ? viewer : node);
     std::vector<std::string> tokens;
     for (const auto token : cluster.ring.tokens_of(node)) tokens.push_back(cql::to_string(token));
+    const auto release = cluster.nodes[node].release;
+    auto schema_version = cql::encode_uuid(schema.version);
+    // Nodes of two releases have different system tables.
+    if (release != options.release) schema_version.back() ^= 1U;
     SystemRows::Values values{
         {"key", encode_text("local")},
         {"bootstrapped", encode_text("COMPLETED")},
         {"cluster_name", encode_text(options.name)},
-        {"cql_version", encode_text(cql_version(options.release))},
+        {"cql_version", encode_text(cql_version(release))},
         {"data_center", encode_text(cluster.nodes[node].datacenter)},
         {"gossip_generation", encode_int(cluster.nodes[node].gossip_generation)},
         {"host_id", cql::encode_uuid(cluster.nodes[node].host_id)},
         {"native_protocol_version", encode_text("5")},
         {"partitioner", encode_text("org.apache.cassandra.dht.Murmur3Partitioner")},
         {"rack", encode_text("rack1")},
-        {"release_version", encode_text(to_string(options.release))},
-        {"schema_version", cql::encode_uuid(schema.version)},
+        {"release_version", encode_text(to_string(release))},
+        {"schema_version", schema_version},
         {"tokens", cql::encode_text_list(tokens)},
     };
     for (const auto* name : {"peer", "broadcast_address", "listen_address"})
