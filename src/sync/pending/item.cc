@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "cql/types/token.h"
+#include "runtime/shard.h"
 #include "sync/pending/owed_frame.h"
 
 namespace penumbra::sync {
@@ -90,6 +91,14 @@ Result<Statement> read_statement(const journal::Journal& journal, const Item& it
     TRY(const auto payload, journal.read(item.id(), ahead));
     TRY(auto write, decode_owed(payload));
     return std::get<Statement>(std::move(write));
+}
+
+std::vector<Rows> rows_of_entry(const journal::Journal& journal, const journal::EntryInfo& entry) {
+    const auto payload = journal.read(entry.id);
+    if (!payload) return {};
+    auto item = decode_item(entry, payload.value(), Shard::here().clock());
+    if (!item) return {};
+    return std::move(item.value().rows);
 }
 
 }  // namespace penumbra::sync

@@ -90,4 +90,8 @@ Result<Item> decode_item(const journal::EntryInfo& entry, BytesView payload, con
 Result<Statement> read_statement(const journal::Journal& journal, const Item& item,
                                  journal::ReadAhead* ahead = nullptr);
 
+/// The rows of an entry. Empty if they are not known, as for an entry that cannot be read. `penumbra rejected list`
+/// shows that error. Blocks on the disk.
+std::vector<Rows> rows_of_entry(const journal::Journal& journal, const journal::EntryInfo& entry);
+
 }  // namespace penumbra::sync

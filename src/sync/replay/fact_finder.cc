@@ -3,9 +3,34 @@
 #include <algorithm>
 #include <utility>
 
+#include "sync/reconcile/resync.h"
 #include "sync/rows/schema_check.h"
 
 namespace penumbra::sync {
+
+namespace {
+
+/// Offers a shadow's rejected writes again if a client has dropped their tables since. The replay then ends them.
+/// Blocks on the disk.
+void retry_writes_of_dropped_tables(const ReplayContext& context) {
+    constexpr std::size_t kMostRead = 10'000;
+    const Schemas schemas{context.other.schema(), context.own.schema()};
+    if (!schemas.from || !schemas.to) return;
+    for (const auto& rejected : context.journal.set_aside_entries(std::nullopt, kMostRead)) {
+        const auto& entry = rejected.entry;
+        if (entry.stream != context.stream()) continue;
+        const auto scope = context.control.scope(routing::ScopeId(entry.scope));
+        if (!scope || !scope->is_shadowed || scope->primary == context.side) continue;
+        const auto is_dropped = [&](const Rows& rows) {
+            return schemas.lack(rows.keyspace, rows.table) &&
+                   context.control.was_cleared_since(rows, entry.appended_at);
+        };
+        const auto rows = rows_of_entry(context.journal, entry);
+        if (!rows.empty() && std::ranges::all_of(rows, is_dropped)) context.journal.retry_set_aside(entry.id);
+    }
+}
+
+}  // namespace
 
 bool was_overtaken(const ReplayContext& context, const Item& item, std::span<const Rows> rows,
                    std::int64_t written_at) {
@@ -33,6 +58,8 @@ void FactFinder::see_schemas() {
     for (std::size_t i = 0; i < present.size(); ++i) {
         if (!present[i] || present[i] == schemas_[i]) continue;
         const auto before = std::exchange(schemas_[i], present[i]);
+        const auto is_gone = [&](const cql::Table* table) { return !present[i]->table(table->keyspace, table->name); };
+        if (!before || std::ranges::any_of(before->tables(), is_gone)) retry_writes_of_dropped_tables(context_);
         if (!before) continue;
         for (const auto* table : tables_in_scope(*present[i], {}, "")) {
             const auto* earlier = before->table(table->keyspace, table->name);

@@ -4,21 +4,11 @@
 #include <utility>
 
 #include "base/capacities.h"
-#include "runtime/shard.h"
 #include "sync/pending/item.h"
 
 namespace penumbra::sync {
 
 namespace {
-
-/// Empty if they are not known, as for an entry that cannot be read. `penumbra rejected list` shows that error.
-std::vector<Rows> rows_of_rejected(const journal::Journal& journal, const journal::EntryInfo& entry) {
-    const auto payload = journal.read(entry.id);
-    if (!payload) return {};
-    auto item = decode_item(entry, payload.value(), Shard::here().clock());
-    if (!item) return {};
-    return std::move(item.value().rows);
-}
 
 /// Blocks on the disk.
 bool has_rejected_write(const journal::Journal& journal, routing::Side shadow, routing::ScopeId scope,
@@ -27,7 +17,7 @@ bool has_rejected_write(const journal::Journal& journal, routing::Side shadow, r
     const auto rejected = journal.set_aside_entries(scope.value(), most + 1);
     const auto may_explain = [&](const journal::SetAsideEntry& one) {
         if (one.entry.stream != write_stream(shadow)) return false;
-        const auto written = rows_of_rejected(journal, one.entry);
+        const auto written = rows_of_entry(journal, one.entry);
         return written.empty() ||
                std::ranges::any_of(written, [&row](const Rows& rows) { return have_common_rows(rows, row); });
     };
@@ -40,7 +30,7 @@ Extent rejected_rows(const journal::Journal& journal, routing::Side shadow, rout
     Extent::Tables tables;
     for (const auto& one : journal.set_aside_entries(scope.value(), capacities().sampled_rejections)) {
         if (one.entry.stream != write_stream(shadow)) continue;
-        for (const auto& rows : rows_of_rejected(journal, one.entry))
+        for (const auto& rows : rows_of_entry(journal, one.entry))
             tables[{rows.keyspace, rows.table}].add(tokens_of(rows));
     }
     return Extent(std::move(tables));
