@@ -1,5 +1,6 @@
 #include "cluster/cluster.h"
 
+#include <fmt/format.h>
 #include <gtest/gtest.h>
 
 #include "cluster/schema_reader.h"
@@ -37,10 +38,43 @@ TEST(BuildSchema, TypesInAnyOrderViewsCountersAndDescendingColumns) {
     EXPECT_EQ(log->column("what")->type->field_names, (std::vector<std::string>{"inner"}));
 }
 
-TEST(BuildSchema, ATypeThatContainsItselfIsAnError) {
+TEST(BuildSchema, ATypeThatContainsItselfIsUnreadable) {
     auto rows = sample_schema();
     rows.types = {{"app", "a", {"f"}, {"frozen<b>"}}, {"app", "b", {"f"}, {"frozen<a>"}}};
-    EXPECT_EQ(build(rows).error().code, Errc::malformed);
+    const auto schema = build(rows).value();
+    EXPECT_TRUE(cql::is_unreadable(*schema->udt("app", "a")));
+    EXPECT_TRUE(cql::is_unreadable(*schema->udt("app", "b")));
+    EXPECT_EQ(schema->table("app", "rows")->unreadable, "");
+}
+
+TEST(BuildSchema, AnUnreadableColumnMarksOnlyItsTable) {
+    std::string deep = "int";
+    for (int level = 0; level < 40; ++level) deep = fmt::format("frozen<list<{}>>", deep);
+    const std::vector<std::pair<std::string, std::string>> kinds_and_types{
+        {"regular", deep}, {"regular", "geometry"}, {"regular", "matrix<int, 2, 2>"}, {"computed", "int"}};
+    for (const auto& [kind, type] : kinds_and_types) {
+        auto rows = sample_schema();
+        rows.columns.push_back({"app", "rows", "odd", kind, type, -1});
+        const auto schema = build(rows).value();
+        EXPECT_TRUE(schema->table("app", "rows")->unreadable.contains("the column odd of app.rows")) << type;
+        EXPECT_FALSE(schema->table("app", "rows")->partition_key().empty());
+        EXPECT_EQ(schema->table("app", "hits")->unreadable, "");
+    }
+}
+
+TEST(BuildSchema, TheDepthOfAChainOfTypesDoesNotDependOnTheirNames) {
+    for (const int direction : {1, -1}) {
+        const auto name = [direction](int level) { return fmt::format("t{}", 200 + direction * level); };
+        auto rows = sample_schema();
+        rows.types = {{"app", name(1), {"f"}, {"int"}}};
+        for (int level = 2; level <= 80; ++level)
+            rows.types.push_back({"app", name(level), {"f"}, {fmt::format("frozen<{}>", name(level - 1))}});
+        const auto schema = build(rows).value();
+        for (int level = 1; level <= 80; ++level) {
+            // The limit applies to the type of each field.
+            EXPECT_EQ(cql::is_unreadable(*schema->udt("app", name(level))), level - 1 > cql::kMaxTypeDepth) << level;
+        }
+    }
 }
 
 class ClusterTest : public ::testing::Test {

@@ -130,6 +130,32 @@ TEST(Sample, ATruncateThatNoSampledRowShowsCostsOneVerify) {
     });
 }
 
+/// Both clusters truncate the table. `change` then gives the primary a node that has no record of that.
+void expect_only_a_real_truncate_to_count(void (*change)(Scenario&, Site& primary)) {
+    Scenario::play({"spare_nodes", "replicas"}, [change](Scenario& scenario) {
+        Stock stock(scenario, 1);
+        stock.prove();
+        std::this_thread::sleep_for(Seconds(1));
+        for (const auto side : routing::kSides) stock.truncate(side);
+        const auto last_job = JobView::last_id(scenario.deployment());
+        change(scenario, scenario.world().site(Side::source));
+        std::this_thread::sleep_for(4 * kMinute);
+        EXPECT_EQ(stock.sync(), "in_step");
+        EXPECT_EQ(JobView::last_id(scenario.deployment()), last_job);
+
+        // The table is empty, so only the record shows this one.
+        stock.truncate(Side::target);
+        Scenario::await("a verify", kMinute, [&] { return JobView::last_id(scenario.deployment()) != last_job; });
+    });
+}
+
+TEST(Sample, ANewNodeOfThePrimaryMakesNoTruncateOneSided) {
+    expect_only_a_real_truncate_to_count([](Scenario&, Site& primary) {
+        primary.cluster().join(3, Streaming::yes);
+        primary.start();
+    });
+}
+
 TEST(Sample, ARejectedWriteHidesOnlyItsOwnPartition) {
     Scenario::play({}, [](Scenario& scenario) {
         Stock stock(scenario, 10);

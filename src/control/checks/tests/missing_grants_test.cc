@@ -26,6 +26,20 @@ struct MissingGrants : ::testing::Test {
     }
 };
 
+TEST_F(MissingGrants, ClientRoutesAndTabletsAreNamedOnlyWhereTheyAreRead) {
+    using ::testing::Contains;
+    using ::testing::Not;
+    const std::string of_routes = "GRANT SELECT ON TABLE system.client_routes TO svc";
+    EXPECT_THAT(missing_other_grants(with({}), *schema, tables, {}, true), Contains(of_routes));
+    EXPECT_THAT(missing_other_grants(with({}), *schema, tables, {}, false), Not(Contains(of_routes)));
+
+    const std::string of_tablets = "GRANT SELECT ON TABLE system.tablets TO svc";
+    auto there = *schema;
+    EXPECT_THAT(missing_optional_grants(with({}), there), Not(Contains(of_tablets)));
+    there.edit_keyspace_options("shop")["tablets"] = "{'enabled': true}";
+    EXPECT_THAT(missing_optional_grants(with({}), there), Contains(of_tablets));
+}
+
 TEST_F(MissingGrants, OneOnTheKeyspaceForEachRight) {
     EXPECT_THAT(of(with({{"SELECT", "<keyspace shop>"}}), schema),
                 ElementsAre("GRANT MODIFY ON KEYSPACE shop TO svc", "GRANT ALTER ON KEYSPACE shop TO svc",

@@ -57,6 +57,7 @@ struct Node {
     std::string datacenter;
     Release release = Release::v5_0;
     std::int32_t gossip_generation = 0;
+    std::int64_t joined_at = 0;          ///< microseconds; it has no record of an earlier TRUNCATE
     bool is_up = true;                   ///< never outside the ring
     std::uint64_t connection_drops = 0;  ///< the calls of Cluster::drop_connections()
     NodeFaults faults;

@@ -57,9 +57,10 @@ SystemRows::Values describe_node(const ClusterState& cluster, std::size_t node, 
 }
 
 /// Each value is a position in the commit log, which has 12 bytes, and then the time in milliseconds.
-Bytes truncations(const cql::DataType& type, const ClusterState& cluster) {
+Bytes truncations(const cql::DataType& type, const ClusterState& cluster, std::size_t node) {
     std::vector<cql::Cell> entries;
     for (const auto& [table, micros] : cluster.truncated_at) {
+        if (micros < cluster.nodes[node].joined_at) continue;
         Bytes record(12);
         Writer(record).i64(micros / 1000);
         entries.emplace_back(cql::encode_uuid(table));
@@ -111,7 +112,7 @@ Replica node_rows(const Table& table, const ClusterState& cluster, std::size_t n
     SystemRows rows(table);
     if (table.name == "local") {
         auto values = describe_node(cluster, node, node);
-        values.emplace_back("truncated_at", truncations(*table.column("truncated_at")->type, cluster));
+        values.emplace_back("truncated_at", truncations(*table.column("truncated_at")->type, cluster, node));
         rows.add(values);
     } else if (table.name == "peers" || table.name == "peers_v2") {
         for (std::size_t peer = 0; peer < cluster.nodes.size(); ++peer) {

@@ -59,6 +59,7 @@ Ring begin_ring_change(ClusterState& cluster) {
 void announce_arrival(ClusterState& cluster, std::size_t node) {
     auto& arrived = cluster.nodes.at(node);
     arrived.host_id = cluster.ids.random_uuid();
+    arrived.joined_at = std::max(cluster.options.clock->wall_micros(), cluster.last_timestamp + 1);
     arrived.faults = {};
     arrived.is_up = true;
     cluster.events.emplace_back(TopologyEvent{node, "NEW_NODE"});
