@@ -383,7 +383,8 @@ const VerbRow kVerbs[] = {
       kShowGates, kOverrideGates, kReason}},
     {Verb::reverse, Topic::end, Takes::each, run_phase_change, "reverse", "NAME",
      "Make the source primary again: target_primary -> shadow_sync",
-     "The target stays in step as the shadow, so the migration can go forward again.\n\n"
+     "The target stays in step as the shadow, so the migration can go forward again. If a gate cannot\n"
+     "be measured, the command tries again for ten minutes.\n\n"
      "Examples:\n  penumbra reverse acme --dry-run\n  penumbra reverse acme\n  penumbra reverse 'shop-*'",
      {kShowGates, kOverrideGates, kReason}},
     {Verb::complete, Topic::end, Takes::each, run_phase_change, "complete", "NAME",

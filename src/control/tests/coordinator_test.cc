@@ -217,7 +217,7 @@ TEST(Coordinator, GatesSeeTheWorld) {
         w.target.hides_schema = true;
         report = co_await w.coordinator->change(dry);
         EXPECT_THAT(gate(report, MoveGate::schemas_agree)->detail,
-                    HasSubstr("schema of the target cannot be read: it goes on changing"));
+                    HasSubstr("could not be measured: the check of the target's schema timed out"));
         w.target.hides_schema = false;
         w.target.tables = testing::shop_schema(false);
         report = co_await w.coordinator->change(dry);

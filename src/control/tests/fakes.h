@@ -225,7 +225,7 @@ class FakeCluster final : public ClusterView {
     }
     cql::SchemaPtr schema() const override { return tables; }
     Task<Status> see_schema(Deadline) override {
-        if (hides_schema) co_return fail(Errc::timeout, "it goes on changing");
+        if (hides_schema) co_return fail(Errc::timeout, "no answer");
         if (made_meanwhile) tables = std::exchange(made_meanwhile, nullptr);
         co_return ok();
     }

@@ -202,6 +202,10 @@ void Cluster::end_login_cache() {
     state_->cached_logins.reset();
 }
 
+std::size_t Cluster::delayed_reads() const {
+    return state_->delayed_reads;
+}
+
 std::size_t Cluster::logins() const {
     return state_->logins;
 }

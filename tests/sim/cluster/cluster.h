@@ -124,6 +124,8 @@ class Cluster {
     void delay_reads_with(std::string words, Nanos delay);
     /// The same for a write.
     void delay_responses_to_writes_with(std::string words, Nanos delay);
+    /// How many reads delay_reads_with() has delayed.
+    std::size_t delayed_reads() const;
     /// As time_out_writes(), for every write that contains `words`. It adds up and ends as delay_reads_with() does.
     void time_out_writes_with(std::string words, std::optional<Nanos> applied_after);
     /// Every node answers Invalid to a statement that contains `words`, as a guardrail does, and also to its PREPARE.

@@ -157,7 +157,8 @@ TEST(Standby, APrimaryThatFailsBeforeItIsDownStillFailsOver) {
         scenario.write("acme");
         scenario.world().site(Side::source).cluster().delay_reads_with("system_auth", Seconds(600));
         std::this_thread::sleep_for(Seconds(150));
-        EXPECT_THAT(status_soon(scenario), AllOf(HasSubstr("is incomplete on the source"), HasSubstr("is armed")));
+        EXPECT_THAT(status_soon(scenario),
+                    AllOf(HasSubstr("statements on the source timed out"), HasSubstr("is armed")));
         scenario.set_links(Side::source, network::cut);
         Scenario::await("the failover", Seconds(30),
                         [&] { return scenario.migration("acme").phase == Phase::target_primary; });

@@ -534,8 +534,35 @@ TEST_F(ReadinessGates, NoAnswerIsNoApproval) {
     writes("app", "orders");
     sends("SELECT * FROM shop.orders");
     target->is_silent = true;
-    EXPECT_FALSE(judged(MoveGate::users_ready).passed);
-    EXPECT_FALSE(judged(MoveGate::statements_ready).passed);
+    const auto expect_unmeasured = [this](const std::string& cluster) {
+        for (const auto gate : {MoveGate::users_ready, MoveGate::statements_ready}) {
+            EXPECT_FALSE(judged(gate).passed);
+            EXPECT_THAT(judged(gate).detail, ::testing::AllOf(::testing::StartsWith("could not be measured"),
+                                                              ::testing::EndsWith(cluster + " timed out (no answer)")));
+        }
+    };
+    expect_unmeasured("target");
+    // Only the source can tell whether the target's refusals are a loss.
+    std::swap(source->is_silent, target->is_silent);
+    target->refusals["SELECT * FROM shop.orders"] = "no";
+    expect_unmeasured("source");
+}
+
+TEST_F(ReadinessGates, OnlyAChangeOfItsKeyspaceMakesAStatementBePreparedAgain) {
+    const auto requests_after_creating = [this](const std::string& keyspace) {
+        auto table = *target->tables->table("shop", "orders");
+        table.keyspace = keyspace;
+        table.name = "daily";
+        auto schema = std::make_shared<cql::Schema>(*target->tables);
+        schema->add_table(std::move(table));
+        target->tables = schema;
+        EXPECT_TRUE(judged(MoveGate::statements_ready).passed);
+        return target->requests;
+    };
+    sends("SELECT * FROM shop.orders");
+    EXPECT_EQ(requests_after_creating("reports"), 1);
+    EXPECT_EQ(requests_after_creating("billing"), 1);
+    EXPECT_EQ(requests_after_creating("shop"), 2);
 }
 
 TEST_F(ReadinessGates, EveryLocalNodeMustHaveBuiltTheIndex) {

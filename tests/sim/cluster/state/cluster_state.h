@@ -96,6 +96,7 @@ struct ClusterState {
     std::string ignored_words;  ///< see Cluster::ignore_writes_with()
     bool spares_record = false;
     WordFaults<Nanos> slow_reads;
+    std::size_t delayed_reads = 0;
     WordFaults<Nanos> slow_writes;
     WordFaults<WriteTimeouts> timed_out_writes;
     WordFaults<std::monostate> guardrails;

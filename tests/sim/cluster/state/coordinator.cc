@@ -172,8 +172,10 @@ Reply coordinate(ClusterState& cluster, const Plan& plan, Request request) {
         cluster.replication.report_read(request.client, plan.statement.text(), *plan.select, request.options.values,
                                         std::get<ResultSet>(reply.answer.value()).rows.size());
     }
-    if (const auto* delay = plan.select ? cluster.slow_reads.find(plan.statement.text()) : nullptr)
+    if (const auto* delay = plan.select ? cluster.slow_reads.find(plan.statement.text()) : nullptr) {
         reply.delay = std::max(reply.delay, *delay);
+        ++cluster.delayed_reads;
+    }
     if (const auto* delay = plan.is_write() ? cluster.slow_writes.find(plan.statement.text()) : nullptr)
         reply.delay = std::max(reply.delay, *delay);
     if (has_code(reply, ErrorCode::already_exists)) {
