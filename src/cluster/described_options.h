@@ -6,8 +6,8 @@
 
 namespace penumbra::cluster {
 
-/// Adds the option transactional_mode to the tables that have it turned on. Cassandra 6 shows it only in DESCRIBE, and
-/// `described` is the result of DESCRIBE SCHEMA.
+/// Adds what Cassandra 6 shows only in DESCRIBE: the constraints of columns, and the options that have no column in
+/// system_schema. `described` is the result of DESCRIBE SCHEMA.
 Result<cql::SchemaPtr> with_described_options(const cql::Schema& schema, const cql::Rows& described);
 
 }  // namespace penumbra::cluster

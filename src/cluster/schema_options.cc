@@ -13,6 +13,7 @@
 
 #include "cql/language/rewrite.h"
 #include "cql/types/elements.h"
+#include "cql/types/text.h"
 #include "cql/types/value.h"
 
 namespace penumbra::cluster {
@@ -100,9 +101,7 @@ bool read_extension(const std::string& name, std::string_view bytes, cql::Table&
         read_tags(*pairs, table);
         return true;
     }
-    if (name != "cdc" && name != "tombstone_gc" && name != "per_partition_rate_limit" &&
-        name != "scylla_encryption_options")
-        return false;
+    // ScyllaDB takes an extension as an option of its name.
     if (pairs->empty()) return true;
     table.options[name] = pairs_literal(*pairs);
     if (name == "cdc") table.has_cdc_log = (*pairs)["enabled"] == "true";
@@ -140,7 +139,21 @@ bool describes_table(std::string_view column) {
 /// Servers store these values for options that were never set, and other servers refuse the option.
 bool is_unset(std::string_view option, std::string_view value) {
     if (option.ends_with("read_repair_chance")) return value == "0";
+    if (option == "durable_writes") return value == "true";
     return (option == "cdc" || option == "in_memory") && value == "false";
+}
+
+/// Adds the option in this column. ScyllaDB's `configs` holds one in each entry.
+void read_option(const cql::Row& row, const cql::Column& column, cql::OptionValues& options) {
+    if (column.name != "configs") {
+        auto value = option_literal(row, column);
+        if (!value.empty() && !is_unset(column.name, value)) options[column.name] = std::move(value);
+    } else if (const auto configs = row.text_map(column.name)) {
+        for (const auto& [name, value] : *configs) {
+            const bool is_number = !value.empty() && value.find_first_not_of("0123456789") == std::string::npos;
+            options[name] = is_number || value == "true" || value == "false" ? value : cql::string_literal(value);
+        }
+    }
 }
 
 }  // namespace
@@ -162,9 +175,7 @@ void read_table_options(const cql::Rows& rows, const cql::Row& row, cql::Table& 
 void read_scylla_table_options(const cql::Rows& rows, const cql::Row& row, cql::Table& table) {
     for (const auto& column : rows.columns()) {
         // The options of CDC are in `extensions`. This column is a remnant.
-        if (describes_table(column.name) || column.name == "cdc") continue;
-        auto value = option_literal(row, column);
-        if (!value.empty() && !is_unset(column.name, value)) table.options[column.name] = std::move(value);
+        if (!describes_table(column.name) && column.name != "cdc") read_option(row, column, table.options);
     }
 }
 
@@ -231,7 +242,12 @@ std::int64_t count_replicas(const cql::Row& row) {
     return total;
 }
 
-void read_scylla_keyspace_options(const cql::Row& row, cql::OptionValues& options) {
+void read_keyspace_options(const cql::Rows& rows, const cql::Row& row, cql::OptionValues& options) {
+    for (const auto& column : rows.columns()) {
+        if (!cql::is_among(column.name, {"keyspace_name", "replication", "replication_v2", "next_replication",
+                                         "initial_tablets", "storage_type", "storage_options", "consistency"}))
+            read_option(row, column, options);
+    }
     if (const auto initial = row.int32("initial_tablets")) {
         options["tablets"] = initial.value() == 0 ? std::string("{'enabled': true}")
                                                   : fmt::format("{{'enabled': true, 'initial': {}}}", initial.value());

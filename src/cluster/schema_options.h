@@ -19,7 +19,7 @@ Result<std::string> read_mask(const cql::Row& row);
 std::string read_replication(const cql::Row& row);
 /// In all data centres, by the same row.
 std::int64_t count_replicas(const cql::Row& row);
-/// Adds the options in a row of `scylla_keyspaces`.
-void read_scylla_keyspace_options(const cql::Row& row, cql::OptionValues& options);
+/// Adds the options in a row of `keyspaces` or `scylla_keyspaces`.
+void read_keyspace_options(const cql::Rows& rows, const cql::Row& row, cql::OptionValues& options);
 
 }  // namespace penumbra::cluster

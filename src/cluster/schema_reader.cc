@@ -248,8 +248,7 @@ Result<cql::SchemaPtr> build_schema(const cql::Rows& keyspaces, const cql::Rows&
         TRY(auto name, row.text("keyspace_name"));
         if (hidden.contains(name)) continue;
         if (count_replicas(row) == 1) with_one_replica.insert(name);
-        if (const auto durable = row.boolean("durable_writes"); durable && !durable.value())
-            schema->edit_keyspace_options(name)["durable_writes"] = "false";
+        read_keyspace_options(keyspaces, row, schema->edit_keyspace_options(name));
         schema->add_keyspace(std::move(name), read_replication(row));
     }
     TypeReader udts(types);
@@ -309,7 +308,8 @@ Result<cql::SchemaPtr> build_schema(const cql::Rows& keyspaces, const cql::Rows&
     TRY(add_functions(further.aggregates, true, *schema));
     for (const auto& row : further.scylla_keyspaces) {
         TRY(const auto keyspace, row.text("keyspace_name"));
-        if (!hidden.contains(keyspace)) read_scylla_keyspace_options(row, schema->edit_keyspace_options(keyspace));
+        if (!hidden.contains(keyspace))
+            read_keyspace_options(further.scylla_keyspaces, row, schema->edit_keyspace_options(keyspace));
     }
     schema->set_features(further.features);
     return schema;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <map>
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -12,7 +13,8 @@
 namespace penumbra::schema {
 
 Result<AcceptedLosses> AcceptedLosses::parse(std::span<const std::string> texts) {
-    constexpr std::array kKinds{kMasks, kEncryption, kRowTtl, kIndex, kTrigger, kCdc, kVectorIndex};
+    constexpr std::array kKinds{kMasks, kEncryption,  kRowTtl,  kIndex,      kTrigger,
+                                kCdc,   kVectorIndex, kOptions, kConstraints};
     AcceptedLosses accepted;
     for (const std::string_view text : texts) {
         const auto equals = text.rfind('=');
@@ -37,10 +39,10 @@ std::string AcceptedLosses::remedy(const cql::Table& table, std::string_view kin
                        kind);
 }
 
-std::vector<std::string> AcceptedLosses::problems(const std::vector<const cql::Table*>& tables,
+std::vector<std::string> AcceptedLosses::problems(const std::vector<const cql::Table*>& tables, const cql::Schema& from,
                                                   const cql::Schema& to) const {
     using Kind = cql::ddl::Loss::Kind;
-    std::vector<std::string> found;
+    auto found = option_problems(tables, from, to, Way::forward);
     for (const auto* table : tables) {
         const auto* twin = to.table(table->keyspace, table->name);
         if (twin == nullptr) continue;
@@ -52,6 +54,42 @@ std::vector<std::string> AcceptedLosses::problems(const std::vector<const cql::T
         if (contains(*table, kIndex)) continue;
         for (const auto& mismatch : cql::ddl::index_mismatches(*table, *twin))
             found.push_back(fmt::format("{}: {}. {}", table->cql_name(), mismatch, remedy(*table, kIndex)));
+    }
+    return found;
+}
+
+std::vector<std::string> AcceptedLosses::option_problems(const std::vector<const cql::Table*>& tables,
+                                                         const cql::Schema& from, const cql::Schema& to,
+                                                         Way way) const {
+    // Nobody alters the server's own tables, so they show its defaults.
+    const auto* plain = way == Way::back ? from.table("system_schema", "tables") : nullptr;
+    const auto defaults = plain != nullptr ? plain->options : cql::OptionValues();
+    const auto& keyspace_defaults = from.keyspace_options(way == Way::back ? "system_schema" : "");
+    std::multimap<std::pair<std::string_view, std::string_view>, const cql::Table*> views;
+    for (const auto* view : from.tables()) {
+        if (view->is_view && !from.is_servers_own(*view)) views.insert({{view->keyspace, view->base}, view});
+    }
+    std::vector<std::string> found;
+    std::string_view named_keyspace;
+    for (const auto* table : tables) {
+        const auto compare = [&](const cql::Table& one) {
+            const auto* twin = to.table(one.keyspace, one.name);
+            if (twin == nullptr) return;
+            for (const auto& loss : cql::ddl::lost_options(one, *twin, defaults)) {
+                const auto kind = loss.kind == cql::ddl::Loss::Kind::constraints ? kConstraints : kOptions;
+                if (!contains(*table, kind))
+                    found.push_back(fmt::format("{}: {}. {}", one.cql_name(), loss.what, remedy(*table, kind)));
+            }
+        };
+        compare(*table);
+        const auto [first, last] = views.equal_range({table->keyspace, table->name});
+        for (auto at = first; at != last; ++at) compare(*at->second);
+        const auto& keyspace = table->keyspace;
+        if (keyspace == named_keyspace || !to.has_keyspace(keyspace) || contains(*table, kOptions)) continue;
+        named_keyspace = keyspace;
+        for (const auto& loss :
+             cql::ddl::lost_options(from.keyspace_options(keyspace), to.keyspace_options(keyspace), keyspace_defaults))
+            found.push_back(fmt::format("keyspace {}: {}. {}", keyspace, loss.what, remedy({keyspace, "*"}, kOptions)));
     }
     return found;
 }

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstdint>
 #include <span>
 #include <string>
 #include <string_view>
@@ -16,7 +17,8 @@ namespace penumbra::schema {
 class AcceptedLosses {
   public:
     static constexpr std::string_view kMasks = "masks", kEncryption = "encryption", kRowTtl = "row-ttl", kCdc = "cdc",
-                                      kVectorIndex = "vector-index", kIndex = "index", kTrigger = "trigger";
+                                      kVectorIndex = "vector-index", kIndex = "index", kTrigger = "trigger",
+                                      kOptions = "options", kConstraints = "constraints";
 
     /// From texts such as "shop.*=masks".
     static Result<AcceptedLosses> parse(std::span<const std::string> texts);
@@ -24,9 +26,15 @@ class AcceptedLosses {
     /// The sentence that tells the operator how to accept a loss.
     static std::string remedy(const cql::Table& table, std::string_view kind);
 
-    /// A sentence for each protection, expiry or kind of index of these tables that `to` lacks and that is not
-    /// accepted.
-    std::vector<std::string> problems(const std::vector<const cql::Table*>& tables, const cql::Schema& to) const;
+    /// A sentence for each protection, expiry, kind of index, constraint or unknown option of these tables of `from`
+    /// that `to` lacks and that is not accepted.
+    std::vector<std::string> problems(const std::vector<const cql::Table*>& tables, const cql::Schema& from,
+                                      const cql::Schema& to) const;
+    /// On the way back, an option that has the server's default does not count: the application did without it before.
+    enum class Way : std::uint8_t { forward, back };
+    /// The part of problems() about constraints and unknown options, also of the tables' views and keyspaces.
+    std::vector<std::string> option_problems(const std::vector<const cql::Table*>& tables, const cql::Schema& from,
+                                             const cql::Schema& to, Way way) const;
     /// A sentence for each of these tables whose rows `shadow` deletes by a per-row TTL, unless that is accepted.
     std::vector<std::string> own_expiries(const std::vector<const cql::Table*>& tables,
                                           const cql::Schema& shadow) const;

@@ -4,6 +4,12 @@
 
 namespace penumbra::schema {
 
+cql::ddl::Options Context::ddl_for(routing::Side side) const {
+    auto options = ddl[static_cast<std::size_t>(side)];
+    options.origin = cluster(routing::other(side)).schema();
+    return options;
+}
+
 Task<void> publish_pending(std::function<Task<void>()> on_pending_schema) {
     if (on_pending_schema) co_await on_pending_schema();
 }

@@ -69,6 +69,8 @@ struct Context {
     TargetGuard target_guard = {};
 
     cluster::Cluster& cluster(routing::Side side) const { return *clusters[static_cast<std::size_t>(side)]; }
+    /// The options for a change that the other cluster has made already.
+    cql::ddl::Options ddl_for(routing::Side side) const;
 };
 
 /// Calls Context::on_pending_schema, if there is one.

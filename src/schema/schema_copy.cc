@@ -13,6 +13,7 @@
 
 #include "cql/ddl/effect.h"
 #include "cql/ddl/losses.h"
+#include "cql/ddl/option_rule.h"
 #include "cql/language/parser.h"
 #include "routing/own_tables.h"
 #include "routing/scope.h"
@@ -154,20 +155,37 @@ std::vector<cql::Function> functions_back(routing::Side side, const cql::Schema&
     return functions;
 }
 
-/// The tables with the protections that they have on `to` after a copy. The translation decides, as it does for the
-/// copy.
-cql::Schema twins_after_copy(const std::vector<const cql::Table*>& tables, const cql::Schema& to,
-                             const cql::ddl::Dialect& dialect) {
+/// The keyspaces, tables and views with the protections and options that they have on `to` after a copy. The
+/// translation decides, as it does for the copy.
+cql::Schema twins_after_copy(const cql::Schema& from, const cql::Schema& to, const cql::ddl::Dialect& dialect) {
     const auto takes = [&dialect](const std::string& change) {
         return cql::ddl::translate("ALTER TABLE t " + change, dialect, {}).changes.empty();
     };
     const bool takes_masks = takes("ALTER c MASKED WITH DEFAULT");
     const bool takes_row_ttl = takes("TTL c");
     const bool takes_encryption = takes("WITH scylla_encryption_options = {'key_provider': 'any'}");
+    const bool takes_constraints = takes("ALTER c CHECK NOT NULL");
+    // Only its refusal shows whether a server lacks an option that the other one keeps without a column.
+    const auto add_unknown = [&](const cql::OptionValues& options, cql::OptionValues& twin) {
+        for (const auto& [name, value] : options) {
+            if (cql::ddl::is_known_option(name)) continue;
+            const bool may_have_it = from.is_scylla() == to.is_scylla() && !cql::ddl::stores_option(from, name);
+            twin.erase(name);
+            if (may_have_it || cql::ddl::stores_option(to, name)) twin.emplace(name, value);
+        }
+    };
     cql::Schema twins;
-    for (const auto* table : tables) {
+    for (const auto& [keyspace, replication] : from.keyspaces()) {
+        twins.add_keyspace(keyspace, replication);
+        add_unknown(from.keyspace_options(keyspace), twins.edit_keyspace_options(keyspace));
+    }
+    for (const auto* table : from.tables()) {
         const auto* there = to.table(table->keyspace, table->name);
         auto twin = there ? *there : *table;
+        add_unknown(table->options, twin.options);
+        if (there == nullptr) twin.unknown.clear();
+        twin.constraints.insert(table->constraints.begin(), table->constraints.end());
+        if (!takes_constraints) twin.constraints.clear();
         twin.masks = table->masks;
         if (!takes_masks) twin.masks.clear();
         if (twin.row_ttl_column.empty()) twin.row_ttl_column = table->row_ttl_column;
@@ -299,8 +317,8 @@ Task<Result<SchemaCopy::Report>> SchemaCopy::copy(DryRun dry_run, TableNames tak
         // What goes back may end a difference too.
         if (back.empty())
             report.left = sync::check_schema(*schemas.from, schema_after_copy(*schemas.from, *schemas.to), {}, {});
-        std::ranges::move(accepted_.problems(tables, twins_after_copy(tables, *schemas.to, dialect_of(*to_session_))),
-                          std::back_inserter(report.left));
+        const auto twins = twins_after_copy(*schemas.from, *schemas.to, dialect_of(*to_session_));
+        std::ranges::move(accepted_.problems(tables, *schemas.from, twins), std::back_inserter(report.left));
         report.not_carried = not_carried(schemas);
         co_await plan_all(to_, std::move(statements), schemas.from, &report);
         co_await plan_all(from_, std::move(back), schemas.to, &report);
@@ -384,6 +402,7 @@ std::vector<std::string> SchemaCopy::statements_back(const Schemas& schemas, con
 Task<void> SchemaCopy::plan_all(routing::Side side, std::vector<std::string> statements, cql::SchemaPtr tables,
                                 Report* report) {
     auto options = context_.ddl[static_cast<std::size_t>(side)];
+    options.origin = tables;
     options.tables = std::move(tables);
     const auto is_keyspace = [](const std::string& text) { return text.starts_with("CREATE KEYSPACE"); };
     if (std::ranges::any_of(statements, is_keyspace)) {
@@ -407,6 +426,7 @@ Task<void> SchemaCopy::plan_all(routing::Side side, std::vector<std::string> sta
 Task<void> SchemaCopy::make_all(routing::Side side, std::vector<std::string> statements, cql::SchemaPtr tables,
                                 Report* report) {
     auto options = context_.ddl[static_cast<std::size_t>(side)];
+    options.origin = tables;
     options.tables = std::move(tables);
     const std::string no_keyspace;
     std::optional<Endpoint> node;
@@ -435,7 +455,7 @@ void SchemaCopy::add_step(routing::Side side, SchemaChangeRecord step, Report& r
 
 std::vector<std::string> SchemaCopy::problems(const Schemas& schemas) const {
     auto found = sync::check_schema(*schemas.from, *schemas.to, {}, {});
-    std::ranges::move(accepted_.problems(sync::tables_in_scope(*schemas.from, {}, {}), *schemas.to),
+    std::ranges::move(accepted_.problems(sync::tables_in_scope(*schemas.from, {}, {}), *schemas.from, *schemas.to),
                       std::back_inserter(found));
     return found;
 }
@@ -457,7 +477,7 @@ std::vector<std::string> SchemaCopy::not_carried(const Schemas& schemas) const {
     }
     for (const auto* table : schemas.from->tables()) {
         if (routing::belongs_to_server(*schemas.from, *table)) continue;
-        for (const auto& loss : cql::ddl::losses_of(*table, *schemas.from, *schemas.to, dialect))
+        for (const auto& loss : cql::ddl::losses_of(*table, *schemas.from, schemas.to, dialect))
             owners[loss.what].push_back(table->cql_name());
     }
     std::vector<std::string> lines;

@@ -346,8 +346,8 @@ Task<std::optional<MadeThere>> SchemaKeeper::create_as_client(const OwedSchemaCh
     if (!change->sent || tries_[change->id] >= kMostTries / 2) co_return std::nullopt;
     const auto client = context_.cluster(change->to).session(change->sent->login);
     std::optional<Endpoint> node;
-    auto made = co_await make_there(client.get(), context_.ddl[static_cast<std::size_t>(change->to)], std::move(text),
-                                    change->keyspace, context_.schema_timeout, &node);
+    auto made = co_await make_there(client.get(), context_.ddl_for(change->to), std::move(text), change->keyspace,
+                                    context_.schema_timeout, &node);
     if (made.is_made() || (made.not_taken && !made.is_login_refused)) co_return made;
     co_return std::nullopt;
 }
@@ -378,16 +378,19 @@ Task<MadeThere> SchemaKeeper::make_unless_shared(const OwedSchemaChange* change,
             made = std::move(*created);
         } else {
             std::optional<Endpoint> node;
-            made = co_await make_there(&session(to), context_.ddl[static_cast<std::size_t>(to)], std::move(text),
-                                       keyspace, context_.schema_timeout, &node);
+            made = co_await make_there(&session(to), context_.ddl_for(to), std::move(text), keyspace,
+                                       context_.schema_timeout, &node);
         }
         // The next pending change depends on this one: a CREATE is not sent while the schema shows the dropped table.
         // So do writes: a node that lacks the change would apply the former default TTL.
         if (made.is_made()) co_await await_agreement(&session(to), context_.cluster(to).topology());
         if (!made.is_made() || made.was_there) co_return made;
-        if (to == Side::target && statement->schema && statement->schema->verb == cql::SchemaStatement::Verb::create) {
+        if (statement->schema && statement->schema->verb == cql::SchemaStatement::Verb::create) {
             co_await see_schemas();
-            co_await note_if_created(context_.target_guard, &*statement, keyspace, before);
+            if (to == Side::target) co_await note_if_created(context_.target_guard, &*statement, keyspace, before);
+            const bool is_altered = co_await replace_defaults(&session(to), context_.ddl_for(to), &*statement, keyspace,
+                                                              context_.schema_timeout, &made.record);
+            if (is_altered) co_await await_agreement(&session(to), context_.cluster(to).topology());
         }
         co_await grant_to_creator(change);
         co_return made;

@@ -4,6 +4,8 @@
 
 #include "cluster/raw_reply.h"
 #include "cql/ddl/effect.h"
+#include "cql/ddl/losses.h"
+#include "cql/ddl/option_rule.h"
 #include "cql/language/parser.h"
 #include "cql/protocol/response_peeks.h"
 #include "runtime/async.h"
@@ -110,6 +112,34 @@ Task<Result<bool>> enforces_tablets(cluster::Session* session, Deadline by) {
     co_return is_enforced;
 }
 
+bool refuses_options(const Result<Bytes>& reply, std::string_view sent, cql::ddl::Options& options) {
+    const auto code = error_code(reply);
+    return !is_not_taken(reply) && code != cql::ErrorCode::unauthorized && code != cql::ErrorCode::already_exists &&
+           cql::ddl::learn_from_refusal(sent, cluster::error_text(reply), options);
+}
+
+Task<bool> replace_defaults(cluster::Session* there, cql::ddl::Options options, const cql::Statement* create,
+                            std::string keyspace, Nanos timeout, SchemaChangeRecord* record) {
+    using Object = cql::SchemaStatement::Object;
+    const auto& change = create->schema;
+    if (!change || change->verb != cql::SchemaStatement::Verb::create || !options.origin || !there->schema() ||
+        (change->object != Object::table && change->object != Object::materialized_view))
+        co_return false;
+    const auto& names = change->name.qualified() ? change->name : create->table;
+    const auto* table = options.origin->table(names.qualified() ? names.keyspace : keyspace, change->name.name);
+    if (table == nullptr) co_return false;
+    const auto text =
+        cql::ddl::default_options_statement(*create, *table, *options.origin, there->schema(), dialect_of(*there));
+    if (text.empty()) co_return false;
+    const auto made = co_await make_there(there, std::move(options), text, keyspace, timeout);
+    record->outcome = Outcome::translated;
+    record->sent.insert(record->sent.end(), made.record.sent.begin(), made.record.sent.end());
+    record->changes.push_back(
+        {made.is_made() ? text : text + " failed: " + made.record.error, "the defaults of the two clusters differ"});
+    record->changes.insert(record->changes.end(), made.record.changes.begin(), made.record.changes.end());
+    co_return true;
+}
+
 Task<Status> run_statement(cluster::Session* session, cluster::TopologyPtr topology, std::string text, Nanos timeout) {
     const std::string no_keyspace;
     const auto by = Deadline::in(Shard::here().clock(), timeout);
@@ -134,6 +164,8 @@ Task<MadeThere> make_there(cluster::Session* there, cql::ddl::Options options, s
             options.tablets_enforced = true;
             co_return co_await make_there(there, std::move(options), text, keyspace, timeout, node);
         }
+        if (refuses_options(reply, step.text, options))
+            co_return co_await make_there(there, std::move(options), text, keyspace, timeout, node);
         if (step.refusal_may_be_fine && found_impossible(reply)) {
             record.changes.push_back({step.text + " was refused: " + cluster::error_text(reply),
                                       "ignored, because the original statement has IF EXISTS or IF NOT EXISTS"});

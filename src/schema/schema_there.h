@@ -45,6 +45,14 @@ cql::ddl::Dialect dialect_of(const cluster::Session& session);
 Task<MadeThere> make_there(cluster::Session* there, cql::ddl::Options options, std::string text, std::string keyspace,
                            Nanos timeout, std::optional<Endpoint>* node = nullptr);
 
+/// Whether the reply to `sent` refuses options that the next translation with `options` leaves out.
+bool refuses_options(const Result<Bytes>& reply, std::string_view sent, cql::ddl::Options& options);
+
+/// Call it when `create` has made a table or view on both clusters, and both schemas show it. It replaces the defaults
+/// of the session's cluster by what Options::origin has, and adds that to `record`. Returns whether it sent anything.
+Task<bool> replace_defaults(cluster::Session* there, cql::ddl::Options options, const cql::Statement* create,
+                            std::string keyspace, Nanos timeout, SchemaChangeRecord* record);
+
 /// Runs a statement as it is written, and waits a few seconds at most until the nodes agree.
 Task<Status> run_statement(cluster::Session* session, cluster::TopologyPtr topology, std::string text, Nanos timeout);
 

@@ -368,8 +368,8 @@ struct Settings {
     config::Setting<std::vector<std::string>> accept_schema_loss{
         registry,
         "accept-schema-loss",
-        "What a table may lose in a move: KEYSPACE.TABLE=masks, =encryption, =row-ttl, =index, =trigger or =cdc; "
-        "during a copy =cdc or =vector-index. * is a wildcard.",
+        "What a table may lose in a move: KEYSPACE.TABLE=masks, =encryption, =row-ttl, =index, =trigger, "
+        "=constraints, =options or =cdc; during a copy =cdc or =vector-index. * is a wildcard.",
         {},
         {.live = true}};
     config::Setting<bool> defer_indexes{

@@ -280,10 +280,13 @@ Task<void> ReadinessWatch::judge(Groups groups, Findings* findings) {
 
 GateResult ReadinessWatch::schema_gate(const ScopeGroup& group) const {
     auto problems = with_.owed_schema ? with_.owed_schema(group.scope) : std::vector<std::string>();
-    if (group.shadow == Side::target) {
-        std::ranges::move(adjuster_.accepted().problems(group.tables, *with_.target.schema()),
-                          std::back_inserter(problems));
-    }
+    const auto source = with_.source.schema();
+    const auto target = with_.target.schema();
+    std::ranges::move(
+        group.shadow == Side::target
+            ? adjuster_.accepted().problems(group.tables, *source, *target)
+            : adjuster_.accepted().option_problems(group.tables, *target, *source, schema::AcceptedLosses::Way::back),
+        std::back_inserter(problems));
     std::ranges::move(adjuster_.accepted().own_expiries(group.tables, *with_.cluster(group.shadow).schema()),
                       std::back_inserter(problems));
     std::ranges::move(adjuster_.accepted().side_effects(group.tables, *adjuster_.whole_schema(group.shadow)),

@@ -62,10 +62,18 @@ void amend_schema_gate(std::vector<GateResult>& gates, const SchemaAdjuster& adj
     const auto target = adjuster.whole_schema(routing::Side::target);
     const bool is_forward = move.from < move.to;
     auto gate = std::ranges::find(gates, MoveGate::schemas_agree, &GateResult::gate);
-    if (!source || !target || !is_forward || (gate != gates.end() && !gate->passed)) return;
+    if (!source || !target || (gate != gates.end() && !gate->passed)) return;
+    if (!is_forward) {
+        if (gate == gates.end() || !move.changes_primary()) return;
+        const auto lost =
+            adjuster.accepted().option_problems(sync::tables_in_scope(*target, migration.scope, tenant_column), *target,
+                                                *source, schema::AcceptedLosses::Way::back);
+        if (!lost.empty()) *gate = {MoveGate::schemas_agree, false, first_items(lost, 1)};
+        return;
+    }
 
     const auto tables = sync::tables_in_scope(*source, migration.scope, tenant_column);
-    auto problems = adjuster.accepted().problems(tables, *target);
+    auto problems = adjuster.accepted().problems(tables, *source, *target);
     std::ranges::move(adjuster.conflicts(migration, move), std::back_inserter(problems));
     std::vector<std::string> advice;
     if (move.to != routing::Phase::target_only) {
@@ -102,7 +110,7 @@ std::vector<Finding> schema_findings(const SchemaAdjuster& adjuster, const std::
             const auto* whole = source->table(table->keyspace, table->name);
             if (whole != nullptr && !source->is_servers_own(*whole)) moving.push_back(whole);
         }
-        add("schema_losses", Verdict::problem, adjuster.accepted().problems(moving, *target), "");
+        add("schema_losses", Verdict::problem, adjuster.accepted().problems(moving, *source, *target), "");
         add("row_ttl", Verdict::problem, adjuster.accepted().own_expiries(moving, *target), "");
         add("side_effects", Verdict::advice, adjuster.accepted().side_effects(moving, *target),
             "The switch will be refused, and a standby will not be ready: ");

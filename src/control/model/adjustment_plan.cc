@@ -221,14 +221,15 @@ class SidePlanner {
         }
         for (const auto& index : table.indexes) {
             if (!index.needs_cdc() && !facts_.defer_indexes) continue;
-            add(index.needs_cdc() ? Kind::vector_index : Kind::index, index, cql::ddl::create_index(table, index),
+            add(index.needs_cdc() ? Kind::vector_index : Kind::index, index,
+                cql::ddl::create_index(table, index, cql::ddl::has_default_index_class(schema_)),
                 drop("INDEX", index.name));
         }
         const auto [first, last] = views_.equal_range({table.keyspace, table.name});
         for (auto at = first; at != last; ++at) {
             cql::Index named;
             named.name = at->second->name;
-            add(Kind::view, named, cql::ddl::create_view(*at->second, schema_), drop("MATERIALIZED VIEW", named.name));
+            add(Kind::view, named, cql::ddl::create_view(*at->second), drop("MATERIALIZED VIEW", named.name));
         }
         return parts;
     }

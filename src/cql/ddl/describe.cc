@@ -5,7 +5,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "cql/ddl/table_options.h"
+#include "cql/ddl/option_rule.h"
 #include "cql/schema/index_columns.h"
 #include "cql/types/text.h"
 
@@ -29,7 +29,7 @@ std::string key_of(const Table& table) {
 }
 
 /// WITH and what follows; empty: nothing does.
-std::string options_of(const Table& table, const Schema& to) {
+std::string options_of(const Table& table) {
     Texts options;
     if (table.compact == Compact::columns || table.compact == Compact::dense) options.emplace_back("COMPACT STORAGE");
     if (const auto clustering = table.clustering(); !clustering.empty()) {
@@ -38,9 +38,7 @@ std::string options_of(const Table& table, const Schema& to) {
             order.push_back(quote_identifier(column->name) + (column->descending ? " DESC" : " ASC"));
         options.push_back(fmt::format("CLUSTERING ORDER BY ({})", fmt::join(order, ", ")));
     }
-    for (const auto& [name, value] : table.options) {
-        if (can_carry(name, to)) options.push_back(fmt::format("{} = {}", name, value));
-    }
+    for (const auto& [name, value] : table.options) options.push_back(fmt::format("{} = {}", name, value));
     return options.empty() ? std::string() : fmt::format(" WITH {}", fmt::join(options, " AND "));
 }
 
@@ -49,11 +47,11 @@ std::string definition_of(const ColumnDef& column) {
                        column.kind == ColumnKind::static_ ? " static" : "");
 }
 
-std::string create_table(const Table& table, const Schema& to) {
+std::string create_table(const Table& table) {
     Texts columns;
     for (const auto& column : table.columns) columns.push_back(definition_of(column));
     return fmt::format("CREATE TABLE {} ({}, PRIMARY KEY {}){}", table.cql_name(), fmt::join(columns, ", "),
-                       key_of(table), options_of(table, to));
+                       key_of(table), options_of(table));
 }
 
 std::optional<IndexColumns> columns_of(const Index& index) {
@@ -107,6 +105,11 @@ void add_protections(const Table& table, const Table* there, Texts& out) {
         out.push_back(
             fmt::format("ALTER TABLE {} ALTER {} MASKED WITH {}", table.cql_name(), quote_identifier(column), mask));
     }
+    for (const auto& [column, check] : table.constraints) {
+        if (there != nullptr && there->constraints.contains(column)) continue;
+        out.push_back(
+            fmt::format("ALTER TABLE {} ALTER {} CHECK {}", table.cql_name(), quote_identifier(column), check));
+    }
     if (!table.row_ttl_column.empty() && (there == nullptr || there->row_ttl_column.empty()))
         out.push_back(fmt::format("ALTER TABLE {} TTL {}", table.cql_name(), quote_identifier(table.row_ttl_column)));
 }
@@ -131,7 +134,17 @@ void add_type(const DataType& type, const Schema& from, const Schema& to, std::s
     }
 }
 
+/// These close a gate while they differ. The operator may have tuned the others.
+void add_unknown_options(const std::string& object, const OptionValues& wanted, const OptionValues& there, Texts& out) {
+    for (const auto& [name, value] : wanted) {
+        const auto found = there.find(name);
+        if (!is_known_option(name) && (found == there.end() || found->second != value))
+            out.push_back(fmt::format("ALTER {} WITH {} = {}", object, name, value));
+    }
+}
+
 void add_to_table(const Table& table, const Table& there, Texts& out) {
+    add_unknown_options("TABLE " + table.cql_name(), table.options, there.options, out);
     for (const auto& column : table.columns) {
         const bool part_of_key = column.kind == ColumnKind::partition_key || column.kind == ColumnKind::clustering;
         if (part_of_key || there.column(column.name) != nullptr) continue;
@@ -144,20 +157,24 @@ void add_to_table(const Table& table, const Table& there, Texts& out) {
 
 }  // namespace
 
-std::string create_view(const Table& view, const Schema& to) {
+std::string create_view(const Table& view) {
     Texts columns;
     for (const auto& column : view.columns) columns.push_back(quote_identifier(column.name));
     return fmt::format("CREATE MATERIALIZED VIEW {} AS SELECT {} FROM {}.{} WHERE {} PRIMARY KEY {}{}", view.cql_name(),
                        view.all_columns ? "*" : fmt::format("{}", fmt::join(columns, ", ")),
                        quote_identifier(view.keyspace), quote_identifier(view.base), view.where_clause, key_of(view),
-                       options_of(view, to));
+                       options_of(view));
 }
 
-std::string create_index(const Table& table, const Index& index) {
+bool has_default_index_class(const Schema& schema) {
+    return schema.table("system_schema", "column_masks") != nullptr;  // Both came with the same release.
+}
+
+std::string create_index(const Table& table, const Index& index, bool names_class) {
     const bool custom = !index.class_name.empty();
     auto text = fmt::format("CREATE {}INDEX {} ON {} ({})", custom ? "CUSTOM " : "", quote_identifier(index.name),
                             table.cql_name(), indexed_columns(table, index));
-    if (!custom) return text;
+    if (!custom) return names_class ? text + " USING 'legacy_local_table'" : text;
     text += " USING " + quote_text(index.class_name);
     Texts options;
     for (const auto& [name, value] : index.options) {
@@ -178,14 +195,6 @@ bool has_index_like(const Table& table, const Index& index, bool on_scylla) {
     });
 }
 
-bool can_carry(std::string_view option, const Schema& to) {
-    const auto stores = [&](std::string_view name) {
-        const auto* table = to.table("system_schema", name);
-        return table != nullptr && table->column(option) != nullptr;
-    };
-    return is_known_option(option) || stores("tables") || stores("scylla_tables");
-}
-
 std::string quote_text(std::string_view text) {
     return enquote(text, '\'');
 }
@@ -201,11 +210,15 @@ std::vector<std::string> missing_statements(const Schema& from, const Schema& to
         if (!table->unreadable.empty() || (base != nullptr && !base->unreadable.empty())) continue;
         const auto* there = to.table(table->keyspace, table->name);
         if (table->is_view) {
-            if (there == nullptr) views.push_back(create_view(*table, to));
+            if (there == nullptr) {
+                views.push_back(create_view(*table));
+            } else {
+                add_unknown_options("MATERIALIZED VIEW " + table->cql_name(), table->options, there->options, views);
+            }
             continue;
         }
         if (there == nullptr) {
-            tables.push_back(create_table(*table, to));
+            tables.push_back(create_table(*table));
         } else {
             add_to_table(*table, *there, tables);
         }
@@ -217,7 +230,12 @@ std::vector<std::string> missing_statements(const Schema& from, const Schema& to
     }
     for (const auto& [keyspace, replication] : from.keyspaces()) {
         if (!keyspaces.contains(keyspace)) continue;
-        if (!to.has_keyspace(keyspace)) out.push_back(create_keyspace(keyspace, from, to));
+        if (to.has_keyspace(keyspace)) {
+            add_unknown_options("KEYSPACE " + quote_identifier(keyspace), from.keyspace_options(keyspace),
+                                to.keyspace_options(keyspace), out);
+        } else {
+            out.push_back(create_keyspace(keyspace, from, to));
+        }
         std::set<std::string> seen;
         for (const auto& type : from.udts(keyspace)) {
             if (!is_unreadable(*type)) add_type(*type, from, to, seen, types);

@@ -22,14 +22,16 @@ struct SchemaDetails {
 std::vector<std::string> missing_statements(const Schema& from, const Schema& to,
                                             const std::set<std::string>& keyspaces, const SchemaDetails& details);
 
-/// The statement that makes this index, or this view with its options, on a server like the one that has it.
-std::string create_index(const Table& table, const Index& index);
-std::string create_view(const Table& view, const Schema& to);
+/// Whether the server's configuration chooses the class of an index that names none: Cassandra 5.0 and later.
+bool has_default_index_class(const Schema& schema);
+
+/// The statement that makes this index, or this view with its options, on a server like the one that has it. With
+/// `names_class`, a secondary index names its class too.
+std::string create_index(const Table& table, const Index& index, bool names_class = false);
+std::string create_view(const Table& view);
 
 /// Whether the table has an index that serves the same reads. A local and a global index differ only on ScyllaDB.
 bool has_index_like(const Table& table, const Index& index, bool on_scylla);
-/// False for an option that Penumbra does not know and that `to` does not store either.
-bool can_carry(std::string_view option, const Schema& to);
 
 /// 'it''s'
 std::string quote_text(std::string_view text);

@@ -52,18 +52,22 @@ Alteration alteration_of(const Statement& statement) {
     if (at < tokens.size() && tokens[at].kind == TokenKind::open_paren) ++at;
     // A name begins each part of the list; what stands behind it, up to the next comma of the list, is its type.
     bool begins = true;
+    bool compares = false;  // < and > in a constraint are no brackets
     int depth = 0;
     for (; at < tokens.size() && !is(at, "using"); ++at) {
         const auto kind = tokens[at].kind;
         if (begins && (kind == TokenKind::word || kind == TokenKind::quoted)) {
             found.columns.emplace_back(decoder.decode(tokens[at]));
             begins = false;
-        } else if (kind == TokenKind::lt) {
+        } else if (depth == 0 && is(at, "check")) {
+            compares = true;
+        } else if (kind == TokenKind::open_paren || (kind == TokenKind::lt && !compares)) {
             ++depth;
-        } else if (kind == TokenKind::gt) {
+        } else if (kind == TokenKind::close_paren || (kind == TokenKind::gt && !compares)) {
             --depth;
         } else if (kind == TokenKind::comma && depth == 0) {
             begins = true;
+            compares = false;
         }
     }
     return found;
@@ -85,24 +89,27 @@ std::string target_of(const Statement& statement) {
     return index_target(target);
 }
 
-bool has_index(const Statement& statement, std::string_view keyspace, const Schema& schema) {
-    const auto& name = statement.schema->name;
-    for (const auto* table : schema.tables()) {
-        if (table->keyspace != keyspace) continue;
-        for (const auto& index : table->indexes) {
-            if (name ? index.name == name.name
-                     : table->name == statement.table.name && index.target == target_of(statement))
-                return true;
-        }
-    }
-    return false;
-}
-
 Effect there_if(bool condition) {
     return condition ? Effect::there : Effect::missing;
 }
 
 }  // namespace
+
+const Index* index_of(const Statement& statement, std::string_view keyspace, const Schema& schema) {
+    const auto& name = statement.schema->name;
+    if (const auto& names = name.qualified() ? name : statement.table; names.qualified()) keyspace = names.keyspace;
+    const Index* found = nullptr;
+    for (const auto* table : schema.tables()) {
+        if (table->keyspace != keyspace) continue;
+        for (const auto& index : table->indexes) {
+            // A server numbers the later indexes of a column, so the last one is the newest.
+            if (name ? index.name == name.name
+                     : table->name == statement.table.name && index.target == target_of(statement))
+                found = &index;
+        }
+    }
+    return found;
+}
 
 Effect effect_of(const Statement& statement, std::string_view keyspace, const Schema& schema) {
     if (!statement.schema || !statement.complete) return Effect::cannot_tell;
@@ -138,7 +145,7 @@ Effect effect_of(const Statement& statement, std::string_view keyspace, const Sc
             exists = schema.udt(where, change.name.name) != nullptr;
             break;
         case Object::index:
-            exists = has_index(statement, where, schema);
+            exists = index_of(statement, keyspace, schema) != nullptr;
             break;
         case Object::function:
         case Object::aggregate:

@@ -21,6 +21,9 @@ enum class Effect : std::uint8_t {
 /// `keyspace`: what completes the statement's names, empty if nothing.
 Effect effect_of(const Statement& statement, std::string_view keyspace, const Schema& schema);
 
+/// The index that a CREATE INDEX or a DROP INDEX is about. Null if the schema lacks it.
+const Index* index_of(const Statement& statement, std::string_view keyspace, const Schema& schema);
+
 /// Whether rows or values are gone once it was carried out: DROP of a keyspace, table, column or type, and TRUNCATE.
 bool removes_data(const Statement& statement);
 

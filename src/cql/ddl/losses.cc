@@ -4,9 +4,12 @@
 #include <utility>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "cql/ddl/describe.h"
+#include "cql/ddl/option_rule.h"
 #include "cql/ddl/translate.h"
+#include "cql/types/text.h"
 
 namespace penumbra::cql::ddl {
 
@@ -27,19 +30,28 @@ bool is_spelled_by_server(std::string_view option) {
     return option == "compaction" || option == "compression" || option == "speculative_retry" || option == "caching";
 }
 
-void compare_option(const std::string& name, const std::string& value, const Table& twin, bool is_same_system,
-                    const Dialect& dialect, std::vector<Loss>& out) {
+/// How a known option of a table differs on the other cluster.
+struct OptionDifference {
+    std::vector<Change> changes;  ///< what the translation loses
+    bool can_be_set = false;      ///< the cluster takes the value, and has another one
+};
+
+OptionDifference compare_option(const std::string& name, const std::string& value, const Table& twin,
+                                const Schema& from, const SchemaPtr& to, const Dialect& dialect) {
     const auto found = twin.options.find(name);
-    const bool has_it = found != twin.options.end();
-    if (has_it && found->second == value) return;
-    auto changes = translate(fmt::format("ALTER TABLE t WITH {} = {}", name, value), dialect, {}).changes;
+    if (found != twin.options.end() && found->second == value) return {};
+    Options options;
+    options.there = to;
+    auto changes = translate(fmt::format("ALTER TABLE t WITH {} = {}", name, value), dialect, options).changes;
     // A mere change of spelling loses nothing.
     std::erase_if(changes, [](const Change& change) { return change.why.starts_with("how "); });
-    for (const auto& change : changes) out.push_back({Loss::Kind::other, change.what + ": " + change.why});
-    if (!changes.empty() || (!is_same_system && is_spelled_by_server(name))) return;
-    out.push_back(
-        {Loss::Kind::other, fmt::format("{} = {} is {} on the other cluster, and `schema copy` does not alter options",
-                                        name, value, has_it ? found->second : "not set")});
+    const bool can_be_set = changes.empty() && (from.is_scylla() == to->is_scylla() || !is_spelled_by_server(name));
+    return {std::move(changes), can_be_set};
+}
+
+std::string value_there(const OptionValues& twin, const std::string& name) {
+    const auto found = twin.find(name);
+    return found == twin.end() ? "not set" : found->second;
 }
 
 void compare_index(const Table& table, const Index& index, const Table& twin, bool on_scylla, const Dialect& dialect,
@@ -76,32 +88,80 @@ std::vector<Loss> lost_protections(const Table& table, const Table& twin) {
     return out;
 }
 
-std::vector<Loss> losses_of(const Table& table, const Schema& from, const Schema& to, const Dialect& dialect) {
-    const auto* twin = to.table(table.keyspace, table.name);
-    auto out = twin ? lost_protections(table, *twin) : std::vector<Loss>();
-    const auto add_unknown = [&](std::string_view what) {
-        out.push_back(
-            {Loss::Kind::other, fmt::format("{} is unknown to Penumbra and has no effect on the other cluster", what)});
-    };
-    for (const auto& what : table.unknown) {
-        if (!twin || std::ranges::find(twin->unknown, what) == twin->unknown.end()) add_unknown(what);
+std::vector<Loss> lost_options(const OptionValues& options, const OptionValues& twin, const OptionValues& defaults) {
+    std::vector<Loss> out;
+    for (const auto& [name, value] : options) {
+        if (is_known_option(name) || value_there(twin, name) == value || value_there(defaults, name) == value) continue;
+        out.push_back({Loss::Kind::options,
+                       fmt::format("the option {} = {} is {} on the other cluster. Penumbra does not know the option, "
+                                   "so applications may read something else there",
+                                   name, value, value_there(twin, name))});
     }
+    return out;
+}
+
+std::vector<Loss> lost_options(const Table& table, const Table& twin, const OptionValues& defaults) {
+    auto out = lost_options(table.options, twin.options, defaults);
+    for (const auto& what : table.unknown) {
+        if (std::ranges::count(twin.unknown, what) > 0) continue;
+        out.push_back(
+            {Loss::Kind::options, fmt::format("{} is missing on the other cluster. Penumbra does not know it, "
+                                              "so applications may read something else there",
+                                              what)});
+    }
+    for (const auto& [column, check] : table.constraints) {
+        const auto there = twin.constraints.find(column);
+        if (there != twin.constraints.end() && there->second == check) continue;
+        out.push_back({Loss::Kind::constraints,
+                       fmt::format("the column {} lacks CHECK {} on the other cluster, so applications may read values "
+                                   "that this one refuses",
+                                   column, check)});
+    }
+    return out;
+}
+
+std::string default_options_statement(const Statement& create, const Table& table, const Schema& from,
+                                      const SchemaPtr& to, const Dialect& dialect) {
+    const auto* twin = to->table(table.keyspace, table.name);
+    if (twin == nullptr) return {};
+    std::vector<std::string> wanted;
+    for (const auto& [name, value] : table.options) {
+        // No configuration changes their defaults. A later statement has set them, and it must keep its place.
+        if (is_among(name, {"default_time_to_live", "gc_grace_seconds", "cdc", "comment"})) continue;
+        if (std::ranges::count(create.schema->properties, name, &Property::name) == 0 &&
+            compare_option(name, value, *twin, from, to, dialect).can_be_set)
+            wanted.push_back(fmt::format("{} = {}", name, value));
+    }
+    if (wanted.empty()) return {};
+    return fmt::format("ALTER {} {} WITH {}", table.is_view ? "MATERIALIZED VIEW" : "TABLE", table.cql_name(),
+                       fmt::join(wanted, " AND "));
+}
+
+std::vector<Loss> losses_of(const Table& table, const Schema& from, const SchemaPtr& to, const Dialect& dialect) {
+    const auto* twin = to->table(table.keyspace, table.name);
+    auto out = twin ? lost_protections(table, *twin) : std::vector<Loss>();
+    auto copied = table;
+    copied.unknown.clear();
+    std::ranges::move(lost_options(table, twin ? *twin : copied), std::back_inserter(out));
     for (const auto& trigger : table.triggers) {
         if (twin && std::ranges::find(twin->triggers, trigger) != twin->triggers.end()) continue;
         out.push_back({Loss::Kind::other, fmt::format("the trigger {} is missing on the other cluster. It would run "
                                                       "for each copied row, so create it manually after the copy",
                                                       trigger)});
     }
-    for (const auto& [name, value] : table.options) {
-        if (!can_carry(name, to)) {
-            add_unknown(fmt::format("the option {} = {}", name, value));
-        } else if (twin && name != kEncryption && name != "default_time_to_live") {
-            compare_option(name, value, *twin, from.is_scylla() == to.is_scylla(), dialect, out);
-        }
-    }
     if (twin == nullptr) return out;
+    for (const auto& [name, value] : table.options) {
+        if (!is_known_option(name) || name == kEncryption || name == "default_time_to_live") continue;
+        const auto difference = compare_option(name, value, *twin, from, to, dialect);
+        for (const auto& change : difference.changes)
+            out.push_back({Loss::Kind::other, change.what + ": " + change.why});
+        if (!difference.can_be_set) continue;
+        out.push_back({Loss::Kind::other,
+                       fmt::format("{} = {} is {} on the other cluster, and `schema copy` does not alter options", name,
+                                   value, value_there(twin->options, name))});
+    }
     for (const auto& index : table.indexes)
-        compare_index(table, index, *twin, from.is_scylla() && to.is_scylla(), dialect, out);
+        compare_index(table, index, *twin, from.is_scylla() && to->is_scylla(), dialect, out);
     return out;
 }
 

@@ -41,22 +41,6 @@ std::string_view keyspace_of(const Statement& statement, const Options& options)
     return statement.table.qualified() ? statement.table.keyspace : std::string_view(options.keyspace);
 }
 
-/// compaction_strategy_impl::validate_options_for_strategy_type
-bool takes_compaction_option(std::string_view strategy, std::string_view key, const Dialect& to) {
-    if (key == "unchecked_tombstone_compaction") return to.has(feature::kUncheckedTombstoneCompaction);
-    if (is_among(key, {"class", "enabled", "tombstone_threshold", "tombstone_compaction_interval", "min_threshold",
-                       "max_threshold", "min_sstable_size", "bucket_low", "bucket_high"}))
-        return true;
-    if (strategy == "IncrementalCompactionStrategy")
-        return is_among(key, {"sstable_size_in_mb", "space_amplification_goal"});
-    if (strategy == "LeveledCompactionStrategy" && key == "sstable_size_in_mb") return true;
-    if (strategy == "TimeWindowCompactionStrategy" &&
-        is_among(key, {"compaction_window_unit", "compaction_window_size", "timestamp_resolution",
-                       "expired_sstable_check_frequency_seconds", "enable_optimized_twcs_queries"}))
-        return true;
-    return key == "cold_reads_to_omit";
-}
-
 /// The validate functions of compaction/*_compaction_strategy.cc. Cassandra accepts these values.
 bool is_out_of_range(const OptionMap::Entry& option) {
     if (option.key == "timestamp_resolution") return !is_among(option.value, {"MICROSECONDS", "MILLISECONDS"});
@@ -186,11 +170,6 @@ std::string why_scylla_lacks(std::string_view option, PropertyOf of, const State
             options.there && options.there->has_keyspace(keyspace) && !options.there->uses_tablets(keyspace);
         if (has_vnodes || to.lacks(feature::kTabletOptions)) return "it requires tablets and ScyllaDB 2025.2";
     }
-    // A release that has one of these options stores it in a column of the same name.
-    const auto* stored = options.there ? options.there->table("system_schema", "scylla_tables") : nullptr;
-    if (is_among(option, {"in_memory", "storage_engine", "large_data_guardrails_enabled"}) && stored != nullptr &&
-        stored->column(option) == nullptr)
-        return "this ScyllaDB does not support it";
     return {};
 }
 
@@ -267,9 +246,6 @@ std::string fit_chunk_length(OptionMap& compression, const Dialect& to) {
 std::vector<std::string> fit_compaction(OptionMap& compaction, std::string_view strategy, std::int64_t default_ttl,
                                         const Dialect& to) {
     std::vector<std::string> reasons;
-    const auto is_refused = [&](const auto& entry) { return !takes_compaction_option(strategy, entry.key, to); };
-    if (to.has(feature::kCheckedCompactionOptions) && std::erase_if(compaction.entries(), is_refused) > 0)
-        reasons.push_back(fmt::format("ScyllaDB refuses sub-options that its {} does not support", strategy));
     if (to.has(feature::kCheckedCompactionOptions)) fit_compaction_values(compaction, reasons);
     if (strategy != "TimeWindowCompactionStrategy") return reasons;
     const auto name = compaction.value_or("compaction_window_unit", "DAYS");

@@ -1,13 +1,12 @@
 #include "cql/ddl/table_options.h"
 
 #include <algorithm>
-#include <array>
 #include <cctype>
 
 #include <fmt/format.h>
 
-#include "cql/ddl/describe.h"
 #include "cql/ddl/option_map.h"
+#include "cql/ddl/option_rule.h"
 #include "cql/ddl/scylla_rules.h"
 #include "cql/language/rewrite.h"
 #include "cql/types/text.h"
@@ -33,8 +32,14 @@ bool asks_for_tablets(const Statement& statement) {
 /// One property on its way to the other server.
 class Translator {
   public:
-    Translator(const Statement& statement, const Property& property, const Dialect& to, std::vector<Change>& changes)
-        : statement_(statement), text_(statement.text), property_(property), to_(to), changes_(changes) {}
+    Translator(const Statement& statement, const Property& property, const Dialect& to, const Options& context,
+               std::vector<Change>& changes)
+        : statement_(statement),
+          text_(statement.text),
+          property_(property),
+          to_(to),
+          context_(context),
+          changes_(changes) {}
 
     std::string as_is() const { return std::string(property_.range.in(text_)); }
     std::nullopt_t left_out(std::string why) {
@@ -47,10 +52,32 @@ class Translator {
         changes_.push_back({fmt::format("{} became {}", as_is(), now), std::move(why)});
         return now;
     }
-    std::optional<OptionMap> map() const { return OptionMap::from(text_, property_.value); }
+    /// The server's error if it has refused this sub-option, or null.
+    const std::string* refusal_of(std::string_view key) const {
+        const auto found = context_.refused.find(fmt::format("{}.{}", lowercase_of(property_.name), key));
+        return found == context_.refused.end() ? nullptr : &found->second;
+    }
+    /// Without the sub-options that the server has refused.
+    std::optional<OptionMap> map() {
+        auto options = OptionMap::from(text_, property_.value);
+        if (!options) return options;
+        std::erase_if(options->entries(), [this](const OptionMap::Entry& entry) {
+            const auto* error = entry.key == "class" ? nullptr : refusal_of(entry.key);
+            if (error == nullptr) return false;
+            changes_.push_back({fmt::format("'{}' omitted from {}", entry.key, property_.name),
+                                fmt::format("{} refused it ({})", to_string(to_), *error)});
+            is_reduced_ = true;
+            return true;
+        });
+        return options;
+    }
+    /// The property with what map() has returned.
+    std::string with(const OptionMap& options) const {
+        return is_reduced_ ? fmt::format("{} = {}", property_.name, options.to_cql()) : as_is();
+    }
     std::string_view value() const { return property_.value.text; }
 
-    std::optional<std::string> compaction(const Options& context);
+    std::optional<std::string> compaction();
     std::optional<std::string> compression();
     std::optional<std::string> caching();
     std::optional<std::string> speculative_retry();
@@ -62,7 +89,9 @@ class Translator {
     std::string_view text_;
     const Property& property_;
     const Dialect& to_;
+    const Options& context_;
     std::vector<Change>& changes_;
+    bool is_reduced_ = false;
 };
 
 bool is_of_any_strategy(std::string_view key) {
@@ -71,33 +100,7 @@ bool is_of_any_strategy(std::string_view key) {
                           "only_purge_repaired_tombstones", "provide_overlapping_tombstones"});
 }
 
-/// What Cassandra's strategy takes: it refuses a statement for one sub-option more.
-bool takes_sub_option(std::string_view strategy, std::string_view key, const Dialect& to) {
-    if (key == "provide_overlapping_tombstones") return to.cassandra_since(3, 11);
-    if (strategy == "UnifiedCompactionStrategy") {
-        if (is_among(key, {"min_threshold", "max_threshold"})) return false;
-        return is_of_any_strategy(key) ||
-               is_among(key, {"scaling_parameters", "target_sstable_size", "min_sstable_size", "base_shard_count",
-                              "sstable_growth", "max_sstables_to_compact", "flush_size_override",
-                              "expired_sstable_check_frequency_seconds", "unsafe_aggressive_sstable_expiration",
-                              "overlap_inclusion_method"});
-    }
-    if (is_of_any_strategy(key)) return true;
-    const bool is_size_tiered = is_among(key, {"min_sstable_size", "bucket_low", "bucket_high"});
-    if (strategy == "SizeTieredCompactionStrategy") return is_size_tiered;
-    if (strategy == "LeveledCompactionStrategy") {
-        if (key == "single_sstable_uplevel") return to.cassandra_since(4, 0);
-        return is_among(key, {"sstable_size_in_mb", "fanout_size"}) || is_size_tiered;
-    }
-    if (strategy == "TimeWindowCompactionStrategy") {
-        return is_size_tiered ||
-               is_among(key, {"compaction_window_unit", "compaction_window_size", "timestamp_resolution",
-                              "expired_sstable_check_frequency_seconds", "unsafe_aggressive_sstable_expiration"});
-    }
-    return true;  // a class of somebody's own
-}
-
-std::optional<std::string> Translator::compaction(const Options& context) {
+std::optional<std::string> Translator::compaction() {
     auto options = map();
     if (!options || options->find("class") == nullptr) return as_is();
     const std::string strategy(without_package(options->value_or("class", "")));
@@ -116,32 +119,29 @@ std::optional<std::string> Translator::compaction(const Options& context) {
         why = fmt::format("{} does not support {}; the replacement uses one-day windows", to_string(to_), strategy);
     }
     const std::string now(without_package(options->value_or("class", "")));
-    if (to_.is_cassandra()) {
-        const auto before = options->entries().size();
-        std::erase_if(options->entries(),
-                      [&](const OptionMap::Entry& e) { return !takes_sub_option(now, e.key, to_); });
-        if (options->entries().size() != before && why.empty())
-            why = fmt::format("{} refuses sub-options that {} does not support", to_string(to_), now);
-    } else if (!is_among(now,
-                         {"SizeTieredCompactionStrategy", "LeveledCompactionStrategy", "TimeWindowCompactionStrategy",
-                          "IncrementalCompactionStrategy", "InMemoryCompactionStrategy", "NullCompactionStrategy"})) {
-        return left_out(fmt::format("ScyllaDB does not support {}", now));
-    } else {
-        for (const auto& reason : fit_compaction(*options, now, default_ttl_of(statement_, context), to_))
-            why += (why.empty() ? "" : "; ") + reason;
+    const auto also = [&why](const std::string& reason) { why += (why.empty() ? "" : "; ") + reason; };
+    if (const auto* error = refusal_of("class")) {
+        const auto refused = fmt::format("{} refused {} ({})", to_string(to_), now, *error);
+        if (!to_.scylla || now != "SizeTieredCompactionStrategy") return left_out(refused);
+        options->set("class", "IncrementalCompactionStrategy");
+        also(refused);
     }
-    return why.empty() ? as_is() : becomes(options->to_cql(), why);
+    if (to_.scylla)
+        std::ranges::for_each(fit_compaction(*options, now, default_ttl_of(statement_, context_), to_), also);
+    return why.empty() ? with(*options) : becomes(options->to_cql(), why);
 }
 
 std::optional<std::string> Translator::compression() {
     auto options = map();
-    if (!options || options->entries().empty()) return as_is();
+    if (!options) return as_is();
+    if (const auto* error = refusal_of("class"))
+        return left_out(fmt::format("{} refused it ({})", to_string(to_), *error));
     const bool modern = options->find("class") != nullptr;
     const auto* named = options->find(modern ? "class" : "sstable_compression");
     const bool off = (options->find("enabled") && !is_true(options->value_or("enabled", ""))) ||
                      (named && named->value.empty()) ||
                      (named && without_package(named->value) == "NoopCompressor" && !to_.cassandra_since(4, 0));
-    const auto asked = as_is();
+    auto asked = with(*options);
     if (off) {
         const std::string wanted = to_.scylla ? "{'sstable_compression': ''}" : "{'enabled': 'false'}";
         const bool is_so = to_.scylla ? named && !modern && named->value.empty() && options->entries().size() == 1
@@ -159,8 +159,7 @@ std::optional<std::string> Translator::compression() {
     } else if (bare == "ZstdCompressor" && to_.is_cassandra() && !to_.cassandra_since(4, 0)) {
         compressor = "LZ4Compressor";
         why = "Zstd requires Cassandra 4.0";
-    } else if (to_.scylla && !is_among(bare, {"LZ4Compressor", "SnappyCompressor", "DeflateCompressor",
-                                              "ZstdCompressor", "LZ4WithDictsCompressor", "ZstdWithDictsCompressor"})) {
+    } else if (to_.scylla && compressor.contains('.') && !compressor.starts_with("org.apache.cassandra.")) {
         return left_out(fmt::format("ScyllaDB does not support {}", bare));
     }
     if (compressor != named->value) options->erase("compression_level");
@@ -180,9 +179,8 @@ std::optional<std::string> Translator::compression() {
     std::erase_if(options->entries(), [&](const OptionMap::Entry& e) {
         if (e.key == "enabled") return to_.scylla;
         if (e.key == "compression_level") return to_.scylla && !level;
-        if (e.key == "crc_check_chance") return to_.cassandra_since(5, 0);
-        if (e.key == "min_compress_ratio") return !to_.cassandra_since(4, 0);
-        return to_.scylla && !is_among(e.key, {"sstable_compression", "chunk_length_in_kb", "chunk_length_kb"});
+        if (e.key == "crc_check_chance") return to_.scylla || to_.cassandra_since(5, 0);
+        return e.key == "min_compress_ratio" && !to_.cassandra_since(4, 0);
     });
     if (options->entries().size() != before && why.empty())
         why = fmt::format("{} refuses sub-options that it does not support", to_string(to_));
@@ -194,7 +192,8 @@ std::optional<std::string> Translator::compression() {
 
 std::optional<std::string> Translator::caching() {
     auto options = map();
-    if (!options || to_.scylla || options->find("enabled") == nullptr) return as_is();
+    if (!options) return as_is();
+    if (to_.scylla || options->find("enabled") == nullptr) return with(*options);
     const bool enabled = is_true(options->value_or("enabled", "true"));
     options->erase("enabled");
     if (!enabled) {
@@ -307,83 +306,30 @@ std::optional<std::string> Translator::replication(const Options& mapping, std::
     return why.empty() ? as_is() : becomes(options->to_cql(), why);
 }
 
-/// Properties that some server does not know, and who does.
-struct Known {
-    std::string_view name;
-    bool scylla;
-    int since_major, since_minor;  ///< of Cassandra; 99 is never
-    int until_major;               ///< first Cassandra without it; 99 is none
-    std::string_view why;
-};
-constexpr std::array kKnown = std::to_array<Known>({
-    {"read_repair_chance", true, 3, 0, 4, "removed in Cassandra 4.0"},
-    {"dclocal_read_repair_chance", true, 3, 0, 4, "removed in Cassandra 4.0"},
-    {"read_repair", false, 4, 0, 99, "requires Cassandra 4.0"},
-    {"additional_write_policy", false, 4, 0, 99, "requires Cassandra 4.0"},
-    {"extensions", false, 3, 0, 99, "ScyllaDB does not accept extensions in a statement"},
-    {"memtable", false, 4, 1, 99, "requires Cassandra 4.1"},
-    {"allow_auto_snapshot", false, 5, 0, 99, "requires Cassandra 5.0"},
-    {"incremental_backups", false, 5, 0, 99, "requires Cassandra 5.0"},
-    {"fast_path", false, 6, 0, 99, "requires Cassandra 6.0"},
-    {"transactional_mode", false, 6, 0, 99, "requires Cassandra 6.0"},
-    {"transactional_migration_from", false, 6, 0, 99, "requires Cassandra 6.0"},
-    {"pending_drop", false, 6, 0, 99, "requires Cassandra 6.0"},
-    {"nodesync", false, 99, 0, 99, "requires DataStax Enterprise"},
-    {"index_interval", true, 99, 0, 99, "removed in Cassandra 2.1"},
-    {"replicate_on_write", true, 99, 0, 99, "removed in Cassandra 2.1"},
-    {"populate_io_cache_on_flush", true, 99, 0, 99, "removed in Cassandra 2.1"},
-    {"tombstone_gc", true, 99, 0, 99, "requires ScyllaDB; gc_grace_seconds applies instead"},
-    {"paxos_grace_seconds", true, 99, 0, 99, "requires ScyllaDB"},
-    {"per_partition_rate_limit", true, 99, 0, 99, "requires ScyllaDB; the rate is not limited"},
-    {"in_memory", true, 99, 0, 99, "requires ScyllaDB"},
-    {"synchronous_updates", true, 99, 0, 99, "requires ScyllaDB; views are updated asynchronously"},
-    {"tablets", true, 99, 0, 99, "requires ScyllaDB"},
-    {"storage", true, 99, 0, 99, "requires ScyllaDB"},
-    {"consistency", true, 99, 0, 99, "requires ScyllaDB"},
-    {"storage_engine", true, 99, 0, 99, "requires ScyllaDB"},
-    {"large_data_guardrails_enabled", true, 99, 0, 99, "requires ScyllaDB; large rows are not refused"},
-    {"encryption", true, 99, 0, 99, "requires ScyllaDB Enterprise; the files are not encrypted"},
-    {"scylla_encryption_options", true, 99, 0, 99, "requires ScyllaDB Enterprise; the files are not encrypted"},
-});
-
 }  // namespace
 
 std::optional<std::string> translate_property(const Statement& statement, const Property& property, PropertyOf of,
                                               const Dialect& to, const Options& options, std::vector<Change>& changes,
                                               std::string& refusal) {
-    Translator t(statement, property, to, changes);
+    Translator t(statement, property, to, options, changes);
     // Names are case-insensitive, and the parser has them in lower case unless quoted.
     const auto name = lowercase_of(property.name);
-    for (const auto& known : kKnown) {
-        if (known.name != name) continue;
-        const bool taken =
-            to.scylla ? known.scylla
-                      : to.cassandra_since(known.since_major, known.since_minor) && to.major < known.until_major;
-        if (!taken) return t.left_out(std::string(known.why));
+    if (auto why = why_omitted(name, to, options); !why.empty()) return t.left_out(std::move(why));
+    if (of == PropertyOf::index && name == "options") {
+        const auto kept = t.map();
+        return kept ? t.with(*kept) : t.as_is();
     }
-    // A server refuses this option unless a flag of its JVM adds the column to its schema tables.
-    if (name == "auto_repair" && (!to.cassandra_since(5, 0) || (options.there && !can_carry(name, *options.there))))
-        return t.left_out("requires Cassandra 5.0.8 with -Dcassandra.autorepair.enable=true");
     if (auto why = why_scylla_lacks(name, of, statement, to, options); !why.empty()) return t.left_out(std::move(why));
     if (of == PropertyOf::keyspace) return name == "replication" ? t.replication(options, refusal) : t.as_is();
     if (auto fitted = fit_table_option(name, property, statement, to, options))
         return t.becomes(std::move(fitted->value), std::move(fitted->why));
-    if (name == "compaction") return t.compaction(options);
+    if (name == "compaction") return t.compaction();
     if (name == "compression") return t.compression();
     if (name == "caching") return t.caching();
     if (name == "speculative_retry") return t.speculative_retry();
     if (name == "cdc") return t.cdc();
     if (name == "id") return t.left_out("a table id is specific to one cluster");
-    if (name == "memtable" && t.value() != "default")
-        return t.left_out("it names a memtable configuration in the original cluster's cassandra.yaml");
     return t.as_is();
-}
-
-bool is_known_option(std::string_view name) {
-    return std::ranges::find(kKnown, name, &Known::name) != kKnown.end() ||
-           is_among(name, {"bloom_filter_fp_chance", "caching", "cdc", "comment", "compaction", "compression",
-                           "crc_check_chance", "default_time_to_live", "gc_grace_seconds", "max_index_interval",
-                           "memtable_flush_period_in_ms", "min_index_interval", "speculative_retry"});
 }
 
 std::string_view cql_type_of_class(std::string_view class_name) {

@@ -11,16 +11,13 @@
 
 namespace penumbra::cql::ddl {
 
-enum class PropertyOf : std::uint8_t { table, view, keyspace };
+enum class PropertyOf : std::uint8_t { table, view, keyspace, index };
 
 /// One `name = value` after WITH as `to` takes it; nothing when it is left out. What changes is added to `changes`, and
 /// `refusal` is set where nothing of the kind exists there.
 std::optional<std::string> translate_property(const Statement& statement, const Property& property, PropertyOf of,
                                               const Dialect& to, const Options& options, std::vector<Change>& changes,
                                               std::string& refusal);
-
-/// Whether translate_property() has a rule for this table option, or every server takes it.
-bool is_known_option(std::string_view name);
 
 /// The CQL type of a marshal class by its name, with or without its package; empty for one that has none.
 std::string_view cql_type_of_class(std::string_view class_name);

@@ -1,11 +1,14 @@
 #include "cql/ddl/translate.h"
 
 #include <algorithm>
+#include <array>
 #include <optional>
 #include <utility>
 
 #include <fmt/format.h>
 
+#include "cql/ddl/describe.h"
+#include "cql/ddl/effect.h"
 #include "cql/ddl/scylla_rules.h"
 #include "cql/ddl/table_options.h"
 #include "cql/language/lexer.h"
@@ -39,11 +42,27 @@ class Work {
             if (token.kind == TokenKind::bad || token.kind == TokenKind::semicolon) break;
             tokens_.push_back(token);
         }
+        mark_comparisons();
     }
 
     Translation run();
 
   private:
+    /// Gives each < and > that is no bracket of a type the kind of =, so that it opens and closes nothing.
+    void mark_comparisons() {
+        std::size_t open = 0;
+        for (std::size_t i = 1; i < size(); ++i) {
+            const bool is_of_type = std::ranges::any_of(std::array{"list", "set", "map", "tuple", "frozen", "vector"},
+                                                        [&](const char* word) { return is(i - 1, word); });
+            if (is(i, TokenKind::lt) && is_of_type && (is_name(i + 1) || is(i + 1, TokenKind::string))) {
+                ++open;
+            } else if (is(i, TokenKind::gt) && open > 0) {
+                --open;
+            } else if (is(i, TokenKind::lt) || is(i, TokenKind::gt)) {
+                tokens_[i].kind = TokenKind::eq;
+            }
+        }
+    }
     bool is(std::size_t i, std::string_view word) const {
         return i < tokens_.size() && is_word(text_, tokens_[i], word);
     }
@@ -108,6 +127,15 @@ class Work {
         const auto open = is(at + 3, TokenKind::dot) ? at + 5 : at + 3;
         return is(open, TokenKind::open_paren) ? past_group(open) : at;
     }
+    /// Past NOT NULL, or CHECK and its conditions, in a column that ends at `last`. `at` where there is neither.
+    std::size_t past_constraint(std::size_t at, std::size_t last) const {
+        if (is(at, "not") && is(at + 1, "null")) return std::min(at + 2, last);
+        if (!is(at, "check") || !is_name(at + 1) || is(at - 1, TokenKind::dot) || at + 1 >= last) return at;
+        return std::min(find(at + 1, "primary"), last);
+    }
+    std::string lacks_constraints() const {
+        return fmt::format("{} has no constraints, so it accepts every value", to_string(to_));
+    }
     /// Ends of the parts that commas make of [first, last).
     std::vector<std::pair<std::size_t, std::size_t>> parts(std::size_t first, std::size_t last) const {
         std::vector<std::pair<std::size_t, std::size_t>> out;
@@ -158,6 +186,7 @@ class Work {
     void create_table();
     void create_keyspace();
     void create_index();
+    void name_index_class(std::size_t behind_columns);
     void create_function();
     void create_aggregate();
     void alter();
@@ -250,6 +279,9 @@ std::string Work::column(std::size_t first, std::size_t last) {
                 leave_out(i, mask_end,
                           fmt::format("{} does not mask columns, so readers see the full values", to_string(to_)));
                 i = mask_end - 1;
+            } else if (const auto check_end = past_constraint(i, last); check_end != i && i > first + 1) {
+                if (!to_.cassandra_since(6, 0)) leave_out(i, check_end, lacks_constraints());
+                i = check_end - 1;
             } else if (is(i, TokenKind::string) && to_.scylla) {
                 const auto name = decoded(i);
                 const auto type = cql_type_of_class(name);
@@ -305,6 +337,19 @@ void Work::create_table() {
         if (close > open + 2 && close <= size()) columns(open + 1, close - 1);
     }
     properties(PropertyOf::table);
+    // A server's default may turn Accord on, which a gate refuses.
+    const std::string_view mode = "transactional_mode";
+    if (!options_.origin || !to_.cassandra_since(6, 0) || change.like || options_.refused.contains(mode) ||
+        std::ranges::count(change.properties, mode, &Property::name) > 0)
+        return;
+    report("transactional_mode = 'off' added", "the server's default may be another mode");
+    const auto is_kept_there = [this](const Property& one) {
+        std::vector<Change> unreported;
+        return translate_property(s_, one, PropertyOf::table, to_, options_, unreported, result_.refusal).has_value();
+    };
+    const auto at_end = end(size() - 1);
+    const bool has_others = std::ranges::any_of(change.properties, is_kept_there);
+    edits_.push_back({{at_end, at_end}, fmt::format(" {} {} = 'off'", has_others ? "AND" : "WITH", mode)});
 }
 
 void Work::create_keyspace() {
@@ -315,6 +360,21 @@ void Work::create_keyspace() {
     const auto at_end = end(size() - 1);
     const std::string_view joint = s_.schema->properties.empty() ? " WITH " : " AND ";
     edits_.push_back({{at_end, at_end}, fmt::format("{}tablets = {{'enabled': false}}", joint)});
+}
+
+/// Cassandra 5.0 takes the class of an index without USING from its cassandra.yaml.
+void Work::name_index_class(std::size_t behind_columns) {
+    if (!options_.origin || !to_.cassandra_since(5, 0) || behind_columns > size()) return;
+    const auto* index = index_of(s_, options_.keyspace, *options_.origin);
+    if (index == nullptr && has_default_index_class(*options_.origin)) return;
+    const auto* table = table_of(s_, options_);
+    const auto first = at(s_.table.range.end) + 1;
+    const auto* indexed = table != nullptr && is_name(first) ? table->column(decoded(first)) : nullptr;
+    if (index == nullptr && indexed != nullptr && indexed->type->kind == TypeKind::vector) return;
+    const bool is_custom = index != nullptr && !index->class_name.empty();
+    const auto clause = "USING " + string_literal(is_custom ? index->class_name : "legacy_local_table");
+    report(clause + " added", "the server's default may be another type of index");
+    edits_.push_back({{end(behind_columns - 1), end(behind_columns - 1)}, " " + clause});
 }
 
 void Work::create_index() {
@@ -333,8 +393,12 @@ void Work::create_index() {
         }
     }
     if (!is(close, "using") || !is(close + 1, TokenKind::string)) {
-        if (to_.is_cassandra() && !is_custom && is(close, "with"))
+        if (!is_custom) name_index_class(close);
+        if (to_.is_cassandra() && !is_custom && is(close, "with")) {
             leave_out(close, size(), "Cassandra has no options for this index type");
+        } else {
+            properties(PropertyOf::index);
+        }
         return;
     }
     const auto implementation = decoded(close + 1);
@@ -358,8 +422,10 @@ void Work::create_index() {
         } else if (sai || bare == "legacy_local_table") {
             make_plain(sai ? "ScyllaDB has no storage-attached indexes: a secondary index supports only equality"
                            : "ScyllaDB has only one type of secondary index");
-        } else if (bare != "vector_index" && bare != "fulltext_index") {
+        } else if (implementation != bare || bare == "SASIIndex") {
             refuse(fmt::format("ScyllaDB does not support the index type '{}'", implementation));
+        } else {
+            properties(PropertyOf::index);
         }
     } else if (bare == "vector_index") {
         if (to_.cassandra_since(5, 0)) {
@@ -374,11 +440,13 @@ void Work::create_index() {
         } else {
             refuse(fmt::format("{} does not support vectors", to_string(to_)));
         }
-    } else if (bare == "fulltext_index") {
-        refuse("Cassandra does not support full-text indexes");
-    } else if (!to_.cassandra_since(5, 0) && (sai || bare == "legacy_local_table")) {
+    } else if (!to_.cassandra_since(5, 0) && bare == "legacy_local_table") {
+        make_plain(fmt::format("it is the default of {}", to_string(to_)));
+    } else if (!to_.cassandra_since(5, 0) && sai) {
         make_plain(fmt::format("{} has no storage-attached indexes: a secondary index supports only equality",
                                to_string(to_)));
+    } else {
+        properties(PropertyOf::index);
     }
 }
 
@@ -447,14 +515,14 @@ void Work::alter_table(std::size_t from) {
     } else if (is(from, "rename") && is(from + 1, "if") && is(from + 2, "exists") && is_name(from + 3) &&
                !if_exists_of_alter()) {
         leave_out_condition(from + 1, from + 3);
-    } else if (is(from, "alter") && !to_.cassandra_since(5, 0)) {
-        for (auto i = from; i < size(); ++i) {
-            if (!is(i, "masked")) continue;
-            report(fmt::format("{} omitted", text(from, size())),
-                   fmt::format("{} does not mask columns", to_string(to_)));
-            nothing_left_ = true;
-            return;
-        }
+    } else if (is(from, "alter")) {
+        auto what = from + (is(from + 1, "if") ? 4 : 2);  // behind the column
+        if (is(what, "drop")) ++what;
+        const bool is_mask = is(what, "masked") && !to_.cassandra_since(5, 0);
+        if (!is_mask && (!is(what, "check") || to_.cassandra_since(6, 0))) return;
+        report(fmt::format("{} omitted", text(from, size())),
+               is_mask ? fmt::format("{} does not mask columns", to_string(to_)) : lacks_constraints());
+        nothing_left_ = true;
     }
 }
 

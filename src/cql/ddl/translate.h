@@ -30,6 +30,11 @@ struct Options {
     SchemaPtr there = nullptr;
     std::string keyspace = {};  ///< completes the names in the statement
     bool tablets_enforced = false;  ///< the other cluster has tablets_mode_for_new_keyspaces: enforced
+    /// The schema of the cluster whose choices replace the other cluster's defaults. Null leaves them to that one.
+    SchemaPtr origin = nullptr;
+    /// The other cluster's error for each option that it has refused: "memtable", "compaction.class".
+    std::map<std::string, std::string, std::less<>> refused = {};
+    bool is_first_cluster = false;  ///< no cluster has accepted the statement yet
 };
 
 /// One difference between what was asked and what the other cluster is sent.

@@ -45,7 +45,7 @@ struct Index {
     std::string class_name;  ///< of a custom one; empty: the server's own
     std::map<std::string, std::string> options;
     /// ScyllaDB feeds such an index from the table's CDC log, which the index turns on.
-    bool needs_cdc() const { return class_name == "vector_index" || class_name == "fulltext_index"; }
+    bool needs_cdc() const { return class_name.ends_with("_index") && !class_name.contains('.'); }
     bool operator==(const Index&) const = default;
 };
 /// The target of an index in one spelling, from how a server keeps it: `"V"`, `full(f)`, `{"pk":["k"],"ck":["v"]}`.
@@ -91,6 +91,8 @@ struct Table {
     std::string base;
     std::string where_clause;
     bool all_columns = false;
+    /// Cassandra 6: what follows CHECK, for each column that has constraints.
+    std::map<std::string, std::string> constraints;
 
     const ColumnDef* column(std::string_view column_name) const;
     /// The entry of `dropped` in microseconds. Cassandra stores milliseconds, and ScyllaDB microseconds.

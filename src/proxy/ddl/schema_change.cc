@@ -8,6 +8,7 @@
 
 #include <fmt/format.h>
 
+#include "cql/ddl/describe.h"
 #include "cql/ddl/effect.h"
 #include "cql/language/parser.h"
 #include "cql/protocol/response_peeks.h"
@@ -109,6 +110,12 @@ struct Work {
     ProxyContext& context() const { return shard->context(); }
     cluster::Cluster& cluster(routing::Side side) const { return context().cluster(side); }
 
+    cql::ddl::Options ddl_for(routing::Side side) const {
+        auto options = context().ddl[static_cast<std::size_t>(side)];
+        options.origin = cluster(routing::other(side)).schema();
+        return options;
+    }
+
     /// CREATE .. IF NOT EXISTS of what both have, and the like: as for all that is known.
     bool changes_nothing() const {
         for (const auto side : {primary, there()}) {
@@ -148,12 +155,8 @@ struct Work {
         return wanted_there && own && other &&
                proxy::changes_foreign_object(*statement, keyspace, subject, *own, *other);
     }
-    Task<Result<Bytes>> ask() const {
-        auto frame = cluster::text_request(client->version(), text_for_primary(), traced);
-        const auto by = Deadline::in(Shard::here().clock(), shard->options().schema_timeout);
-        return ask_primary(client, primary, keyspace, std::move(frame), by);
-    }
-    std::string text_for_primary() const;
+    static Task<Result<Bytes>> ask(const Work* work);
+    std::string text_for_primary(const cql::ddl::Options& options) const;
     /// The error for a change that no cluster may get.
     std::optional<Bytes> refusal() const;
     schema::OwedSchemaChange note() const;
@@ -174,8 +177,8 @@ struct Work {
     /// Runs the statement on the other cluster. It runs as Penumbra's own user, unless a session is given.
     Task<schema::MadeThere> repeat(sync::Acceptance /*by_primary*/, std::string text, Nanos timeout,
                                    cluster::Session* session = nullptr) const {
-        return schema::make_there(session != nullptr ? session : &shard->session(there()),
-                                  context().ddl[static_cast<std::size_t>(there())], std::move(text), keyspace, timeout);
+        return schema::make_there(session != nullptr ? session : &shard->session(there()), ddl_for(there()),
+                                  std::move(text), keyspace, timeout);
     }
     static Task<schema::MadeThere> repeat_for_client(const Work* work, sync::Acceptance accepted, std::string text);
     static Task<schema::MadeThere> make(const Work* work, sync::Acceptance accepted, schema::OwedSchemaChange change);
@@ -186,13 +189,28 @@ struct Work {
     static Task<std::optional<Bytes>> await_fleet(const Work* work);
     static Task<Result<cql::SchemaPtr>> see_schema(const Work* work, routing::Side side, Deadline by);
     static Task<void> see_schemas(const Work* work);
+    static Task<void> see_index_class(const Work* work);
 };
 
-std::string Work::text_for_primary() const {
+Task<Result<Bytes>> Work::ask(const Work* work) {
+    auto options = work->ddl_for(work->primary);
+    options.is_first_cluster = true;
+    // The source's defaults matter only while it must keep the same schema.
+    if (!work->wanted_there) options.origin = nullptr;
+    const auto by = Deadline::in(Shard::here().clock(), work->shard->options().schema_timeout);
+    const bool translates = work->primary != work->shard->default_primary();
+    while (true) {
+        const auto text = work->text_for_primary(options);
+        auto frame = cluster::text_request(work->client->version(), text, work->traced);
+        auto reply = co_await ask_primary(work->client, work->primary, work->keyspace, std::move(frame), by);
+        if (!translates || !schema::refuses_options(reply, text, options)) co_return reply;
+    }
+}
+
+std::string Work::text_for_primary(const cql::ddl::Options& options) const {
     if (primary != shard->default_primary()) {
         // The application may still use the dialect of the source.
-        const auto translation = schema::translate_for(
-            shard->session(primary), context().ddl[static_cast<std::size_t>(primary)], note().statement, keyspace);
+        const auto translation = schema::translate_for(shard->session(primary), options, note().statement, keyspace);
         if (!translation.refused() && translation.steps.size() == 1) return translation.steps.front().text;
     }
     const auto names = shard->shown_names(primary);
@@ -381,6 +399,7 @@ Task<schema::MadeThere> Work::make(const Work* work, sync::Acceptance accepted, 
     } else if (!work->why_deferred.empty()) {
         made.record.error = work->why_deferred;
     } else {
+        co_await see_index_class(work);
         made = co_await repeat_for_client(work, accepted, change.statement);
     }
     if (made.not_taken) made.record.outcome = Outcome::owed;
@@ -430,12 +449,22 @@ Task<void> await_earlier_writes(const Work* work) {
 Task<std::optional<Bytes>> Work::follow(const Work* work, sync::Acceptance accepted, schema::OwedSchemaChange change) {
     const bool was_authority = work->is_authority_there();
     const auto before = work->cluster(work->there()).schema();
-    const auto made = co_await make(work, accepted, change);
+    auto made = co_await make(work, accepted, change);
     if (work->has_creator() && made.is_made() && before &&
         cql::ddl::effect_of(*work->statement, work->keyspace, *before) == cql::ddl::Effect::there)
         co_await work->context().owed_schema->note_reuse(work->subject, change.at);
     // The change stays in flight until then, so that nothing takes the new schemas for a change by another hand.
     co_await see_schemas(work);
+    if (work->created && made.is_made() && !made.was_there && before &&
+        cql::ddl::effect_of(*work->statement, work->keyspace, *before) == cql::ddl::Effect::missing) {
+        const bool is_altered = co_await schema::replace_defaults(
+            &work->shard->session(work->there()), work->ddl_for(work->there()), &*work->statement, work->keyspace,
+            work->shard->options().schema_timeout, &made.record);
+        if (is_altered) {
+            work->report(made.record, change.id);
+            co_await see_schemas(work);
+        }
+    }
     if (work->created == cql::SchemaStatement::Object::table && made.is_made()) co_await resync_successor(work);
     if (made.not_taken || (!made.is_made() && cql::ddl::is_kept(*work->statement) && !work->alters_missing_table())) {
         change.state = made.not_taken ? State::owed : State::refused;
@@ -495,6 +524,19 @@ Task<Result<cql::SchemaPtr>> Work::see_schema(const Work* work, routing::Side si
     co_return co_await work->cluster(side).schema_as_of(Shard::here().clock().now(), by);
 }
 
+/// The other cluster must get the class that the primary has chosen for a new index.
+Task<void> Work::see_index_class(const Work* work) {
+    const auto may_choose = [work](routing::Side side) {
+        const auto schema = work->cluster(side).schema();
+        return schema && cql::ddl::has_default_index_class(*schema);
+    };
+    if (work->created != cql::SchemaStatement::Object::index || !std::ranges::all_of(routing::kSides, may_choose))
+        co_return;
+    const auto by = Deadline::in(Shard::here().clock(), work->shard->options().schema_timeout);
+    const auto seen = co_await see_schema(work, work->primary, by);
+    if (!seen) work->shard->log().warn("cannot load the schema after a change", {kv("error", seen.error().what)});
+}
+
 /// Routing knows the new schema before the client does: its next write may be for the new table. And an application's
 /// driver cannot wait for the nodes to agree, as it sees one.
 Task<void> Work::see_schemas(const Work* work) {
@@ -544,7 +586,7 @@ Task<void> change_schema(ShardServices* shard, ClientPtr client, std::int16_t st
     while (!turn) {
         if (!reply && work.changes_nothing()) {
             // Nothing to put in an order, so it waits for nobody.
-            reply = co_await work.ask();
+            reply = co_await Work::ask(&work);
             if (!is_schema_change(*reply)) {
                 reply_outcome(*client, stream, *reply, work.primary);
                 co_return;
@@ -597,7 +639,7 @@ Task<void> change_schema(ShardServices* shard, ClientPtr client, std::int16_t st
     if (shard->fleet() && announcement.removes_data())
         co_await schema::publish_pending(work.context().on_pending_schema);
     if (is_stored && schema::changes_default_ttl(change)) co_await await_earlier_writes(&work);
-    if (!in_passing) reply = co_await work.ask();
+    if (!in_passing) reply = co_await Work::ask(&work);
     if (const auto accepted = sync::Acceptance::of(*reply)) {
         // A DROP with IF EXISTS also succeeds without a change. One that was asked in passing is older than `change`.
         if (is_schema_change(*reply) && !in_passing) co_await announcement.confirm();

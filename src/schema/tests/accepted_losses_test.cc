@@ -28,7 +28,7 @@ std::vector<std::string> problems(const cql::Index& here, const cql::Index& ther
     cql::Schema to;
     to.add_table(table);
     table.indexes = {here};
-    return AcceptedLosses::parse(accepted).value().problems({&table}, to);
+    return AcceptedLosses::parse(accepted).value().problems({&table}, {}, to);
 }
 
 TEST(IndexLosses, AnotherClassAnalyzerOrSimilarityRequiresAcceptance) {

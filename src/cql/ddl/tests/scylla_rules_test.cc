@@ -144,7 +144,8 @@ TEST(Losses, EachIsNamedWithItsConsequence) {
                      {"paxos_grace_seconds", "5"}};
     from.add_table(table);
     std::vector<std::string> said;
-    for (const auto& loss : losses_of(table, from, to, Dialect::cassandra(4, 1))) said.push_back(loss.what);
+    for (const auto& loss : losses_of(table, from, std::make_shared<Schema>(to), Dialect::cassandra(4, 1)))
+        said.push_back(loss.what);
     EXPECT_THAT(said,
                 ElementsAre(HasSubstr("W is not masked"), HasSubstr("is not encrypted"), HasSubstr("never expire"),
                             HasSubstr("the extension x is unknown"), HasSubstr("the trigger audit"),
@@ -208,7 +209,7 @@ TEST(ScyllaRules, AViewBesideItsTablesTabletsCannotWaitForRepairs) {
     Options options;
     options.tables = source;
     options.there = target;
-    const auto create = create_view(table, *target);
+    const auto create = create_view(table);
     EXPECT_EQ(sent(create, release("2026.2"), options), "same");
     target->edit_keyspace_options("k")["tablets"] = "{'enabled': true}";
     EXPECT_THAT(sent(create, release("2026.2"), options), EndsWith("tombstone_gc = {'mode': 'timeout'}"));

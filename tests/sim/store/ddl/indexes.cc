@@ -64,8 +64,10 @@ Result<cql::Index> read_index(const SchemaEdit& edit, const Table& table) {
         TRY(index.class_name, tokens.constant(TokenKind::string));
         const bool is_storage_attached =
             index.class_name == "sai" || index.class_name.ends_with("StorageAttachedIndex");
-        if (!is_storage_attached || edit.context.release == Release::v4_1)
+        const bool is_secondary = index.class_name == "legacy_local_table";
+        if ((!is_storage_attached && !is_secondary) || edit.context.release == Release::v4_1)
             return unsupported("the index class {}", index.class_name);
+        if (is_secondary) index.class_name.clear();
     }
     if (!edit.change.properties.empty()) return unsupported("options of an index");
     return index;
