@@ -1,1 +1,1 @@
-penumbra_module(cql/names USES base cql/protocol cql/language cql/schema cql/types LIBS fmt::fmt)
+penumbra_module(cql/names USES base cql/protocol cql/language cql/schema cql/select cql/types LIBS fmt::fmt)

@@ -79,7 +79,7 @@ Status FrameRenamer::translate_query(const FrameView& frame, std::string_view ke
     edit_.reset(frame);
     auto statement = parse(query.query);
     std::string edited;
-    if (is_system_read(statement, keyspace)) {
+    if (has_names_in_rows(statement, keyspace)) {
         TRY(auto read, SystemRead::begin(statement, keyspace, parameters, map_->to_target(), edit_, edited));
         expected_.emplace(frame.header.stream, std::move(read));
         statement = parse(edited);
@@ -95,11 +95,13 @@ Status FrameRenamer::translate_prepare(const FrameView& frame, std::string_view 
     TRY(const auto prepare, decode_prepare(frame));
     keyspace = prepare.keyspace.value_or(keyspace);
     const auto statement = parse(prepare.query);
-    if (is_system_read(statement, keyspace)) {
+    if (has_names_in_rows(statement, keyspace)) {
+        TRY(SystemRead::check(statement, keyspace, map_->to_target()));
         TextId own{std::string(kTextIdPrefix)};
         own.id += keyspace.empty() ? std::string(prepare.query) : qualify(statement, keyspace);
         if (own.id.size() > 0xFFFF)
-            return fail(Errc::unsupported, "with map-keyspace, a prepared read of a system table has at most 64 KiB");
+            return fail(Errc::unsupported,
+                        "with map-keyspace, a prepared read whose rows name keyspaces has at most 64 KiB");
         expected_.emplace(frame.header.stream, std::move(own));
     }
     TRY(const auto text, text_for_target(statement, keyspace));

@@ -68,6 +68,11 @@ class ResponseWalk {
         in_.string();
     }
 
+    void column_name() {
+        if (Cursor(in_).string().contains('(')) return text(renamed_expression);
+        in_.string();
+    }
+
     void columns(std::uint32_t flags, std::uint32_t count) {
         if (flags & metadata_flag::kNoMetadata) return;
         const bool has_one_table = (flags & metadata_flag::kGlobalTable) != 0;
@@ -78,7 +83,7 @@ class ResponseWalk {
         if (has_one_table) table();
         repeat(count, [&] {
             if (!has_one_table) table();
-            in_.string();
+            column_name();
             walk_type(in_, [this] { custom_type(); }, [this] { keyspace(); });
         });
     }

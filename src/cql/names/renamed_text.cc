@@ -163,6 +163,32 @@ std::string renamed_prose(std::string_view text, const Renaming& names) {
     return out;
 }
 
+std::string renamed_expression(std::string_view text, const Renaming& names) {
+    std::string out;
+    bool is_in_string = false;
+    std::ptrdiff_t angles = 0;
+    for (std::size_t at = 0; at < text.size();) {
+        const auto before = text.substr(0, at);
+        const auto word = text.substr(at, std::max<std::size_t>(leading_name(text.substr(at)).size(), 1));
+        at += word.size();
+        if (word == "'") is_in_string = !is_in_string;
+        if (!is_in_string) angles += std::ranges::count(word, '<') - std::ranges::count(word, '>');
+        if (is_in_string || before.ends_with('.') || !is_qualifier(text.substr(at))) {
+            out += word;
+            continue;
+        }
+        // The field of a column looks the same, but is neither called nor the type of a cast.
+        const auto end = text.find_first_of("().,[ ", at + 1);
+        const bool is_called = end != std::string_view::npos && text[end] == '(';
+        const bool begins_cast =
+            before.ends_with('(') && (before.size() == 1 || !is_name_character(before[before.size() - 2]));
+        const bool is_of_marker = before.starts_with("arg") && before.ends_with('(') &&
+                                  before.find_first_not_of("0123456789", 3) == before.size() - 1;
+        out += is_called || begins_cast || angles > 0 || is_of_marker ? names(word).value_or(word) : word;
+    }
+    return out;
+}
+
 std::string renamed_class(std::string_view text, const Renaming& names) {
     constexpr std::string_view kUserType = "UserType(";
     std::string out;

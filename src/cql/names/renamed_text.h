@@ -19,6 +19,10 @@ Result<std::string> renamed_statement(const Statement& statement, const Renaming
 /// For messages, warnings and traces. A keyspace without another name stays.
 std::string renamed_prose(std::string_view text, const Renaming& names);
 
+/// For the name that a server gives an expression, such as `shop.gross(cents)`, `(shop.address)?` or
+/// `arg0(shop.gross)`.
+std::string renamed_expression(std::string_view text, const Renaming& names);
+
 /// For the Java class of a type, which names the keyspace of each user type in it.
 std::string renamed_class(std::string_view text, const Renaming& names);
 

@@ -13,6 +13,9 @@
 #include "cql/names/renamed_text.h"
 #include "cql/protocol/cursor.h"
 #include "cql/schema/schema.h"
+#include "cql/select/expression.h"
+#include "cql/select/memory_table.h"
+#include "cql/types/text.h"
 
 namespace penumbra::cql {
 
@@ -55,6 +58,26 @@ bool mentions_name(const Term& term, std::string_view key) {
            std::ranges::any_of(term.elements, [key](const Term& inner) { return mentions_name(inner, key); });
 }
 
+bool calls_user_function(const Statement& statement, const Term& term) {
+    return std::ranges::any_of(statement.volatiles, [&term](const Volatile& one) {
+        return one.kind == VolatileKind::user_function && term.range.begin <= one.range.begin &&
+               one.range.begin < term.range.end;
+    });
+}
+
+bool has_qualified_cast(const Term& term) {
+    return (term.is(TermKind::cast) && term.text.contains('.')) ||
+           std::ranges::any_of(term.elements, has_qualified_cast);
+}
+
+/// Whether the keyspace is the table's whole partition key, so that a server can group by it.
+bool is_partitioned_by_keyspace(const ObjectName& table, std::string_view keyspace) {
+    constexpr auto kTables =
+        std::to_array<std::string_view>({"IndexInfo", "built_views", "size_estimates", "table_estimates"});
+    return (table.qualified() ? table.keyspace : keyspace) == "system_schema" ||
+           std::ranges::contains(kTables, table.name);
+}
+
 std::optional<std::string> renamed_value(std::string_view column, std::string_view value, const Renaming& names) {
     if (column == kResource) return renamed_resource(value, names);
     return std::optional<std::string>(names(value));
@@ -71,15 +94,41 @@ std::string renamed_elements(std::string_view collection, Rename rename) {
     return std::string(in.ok() ? text_of(out) : collection);
 }
 
-std::optional<std::string> shown_json(std::string_view json, std::string_view key, const Renaming& names) {
-    const auto member = fmt::format("\"{}\": \"", key);
-    const auto found = json.find(member);
-    if (found == std::string_view::npos) return std::string(json);
-    const auto begin = found + member.size();
-    const auto end = std::min(json.find('"', begin), json.size());
-    const auto value = renamed_value(key, json.substr(begin, end - begin), names);
-    if (!value) return std::nullopt;
-    return fmt::format("{}{}{}", json.substr(0, begin), *value, json.substr(end));
+struct JsonMember {
+    std::string_view key;    ///< without its quotes, and with its escapes
+    std::string_view value;  ///< as JSON
+};
+
+/// The members of a row of SELECT JSON. Servers write it as `{"key": value, "key": value}`.
+std::vector<JsonMember> members_of(std::string_view json) {
+    std::vector<JsonMember> members;
+    std::size_t begin = 1, colon = 0;
+    int depth = 0;
+    bool is_in_string = false;
+    for (std::size_t at = 0; at < json.size(); ++at) {
+        const char c = json[at];
+        if (c == '\\') ++at;
+        if (c == '"') is_in_string = !is_in_string;
+        if (is_in_string) continue;
+        if (c == '{' || c == '[') ++depth;
+        if (c == ':' && depth == 1) colon = at;
+        if ((c == ',' || c == '}') && depth == 1 && colon >= begin + 2 && at >= colon + 2) {
+            members.push_back({json.substr(begin + 1, colon - begin - 2), json.substr(colon + 2, at - colon - 2)});
+            begin = at + 2;
+        }
+        if (c == '}' || c == ']') --depth;
+    }
+    return members;
+}
+
+/// A key that has upper case stands in quotes of its own.
+std::string renamed_json_key(std::string_view key, const Renaming& names) {
+    constexpr std::string_view kQuote = "\\\"";
+    const bool is_quoted = key.size() > 4 && key.starts_with(kQuote) && key.ends_with(kQuote);
+    const auto bare = is_quoted ? key.substr(2, key.size() - 4) : key;
+    const auto renamed = bare.contains('(') ? renamed_expression(bare, names) : std::string(bare);
+    if (renamed == bare) return std::string(key);
+    return renamed == lowercase_of(renamed) ? renamed : fmt::format("{0}{1}{0}", kQuote, renamed);
 }
 
 std::optional<std::string> shown_description(std::string_view column, std::string_view value, const Renaming& names) {
@@ -107,10 +156,15 @@ auto refuse_read(std::string_view what) {
 
 }  // namespace
 
-bool is_system_read(const Statement& statement, std::string_view keyspace) {
+bool has_names_in_rows(const Statement& statement, std::string_view keyspace) {
     if (statement.kind == StatementKind::describe || statement.kind == StatementKind::list) return true;
-    return statement.kind == StatementKind::select &&
-           is_system_keyspace(statement.table.qualified() ? statement.table.keyspace : keyspace);
+    if (statement.kind != StatementKind::select) return false;
+    const auto has_qualified_key = [&statement](const Selector& one) {
+        return one.alias.empty() &&
+               (calls_user_function(statement, one.expression) || has_qualified_cast(one.expression));
+    };
+    return is_system_keyspace(statement.table.qualified() ? statement.table.keyspace : keyspace) ||
+           (statement.select_json && std::ranges::any_of(statement.selectors, has_qualified_key));
 }
 
 std::string_view keyspace_column(const ObjectName& table, std::string_view keyspace) {
@@ -125,7 +179,12 @@ std::string_view keyspace_column(const ObjectName& table, std::string_view keysp
 /// Collects the changes of a SELECT's text and of its bound values.
 class SystemRead::RequestEdit {
   public:
-    RequestEdit(const ParametersView& parameters, const Renaming& names) : parameters_(parameters), names_(names) {}
+    RequestEdit(const ParametersView& parameters, const Renaming& names, bool has_values)
+        : parameters_(parameters), names_(names), has_values_(has_values) {}
+
+    void ask_for_one_page() {
+        if (parameters_.page_size) splices_[parameters_.paging_state_at - 4] = {4, int_bytes(-1)};
+    }
 
     void put(TextRange range, std::string text) { texts_[range.begin] = {range, std::move(text)}; }
 
@@ -156,7 +215,7 @@ class SystemRead::RequestEdit {
         } else {
             put(limit.range, std::to_string(kNoLimit));
         }
-        if (parameters_.page_size) splices_[parameters_.paging_state_at - 4] = {4, int_bytes(-1)};
+        ask_for_one_page();
         return count;
     }
 
@@ -196,6 +255,7 @@ class SystemRead::RequestEdit {
             put(term.range, string_literal(there(term.text)));
             return ok();
         }
+        if (term.is_marker() && !has_values_) return ok();
         const auto bound = term.is_marker() ? value_of(term, column) : std::nullopt;
         if (!bound) return refuse_read("this restriction");
         const auto value = text_of(bound->value.bytes());
@@ -205,6 +265,7 @@ class SystemRead::RequestEdit {
 
     const ParametersView& parameters_;
     const Renaming& names_;
+    const bool has_values_;
     std::map<std::uint32_t, std::pair<TextRange, std::string>> texts_;
     std::map<std::uint32_t, std::pair<std::uint32_t, Bytes>> splices_;  ///< by offset: the bytes removed, and inserted
 };
@@ -213,44 +274,89 @@ Result<SystemRead> SystemRead::begin(const Statement& statement, std::string_vie
                                      const ParametersView& parameters, const Renaming& to_target, FrameEdit& edit,
                                      std::string& text) {
     SystemRead read;
-    RequestEdit request(parameters, to_target);
+    RequestEdit request(parameters, to_target, true);
     read.is_describe_ = statement.kind == StatementKind::describe;
     if (statement.kind == StatementKind::list) read.key_ = kResource;
-    if (statement.kind == StatementKind::select) {
-        read.key_ = keyspace_column(statement.table, keyspace);
-        if (!statement.complete && !read.key_.empty())
-            return fail(Errc::malformed, "Penumbra cannot parse this SELECT, so it cannot apply map-keyspace to it");
-        bool may_meet_hidden = !read.key_.empty();
-        const auto is_name = [&read](std::string_view column) { return holds_name(column, read.key_); };
-        for (const auto& restriction : statement.where) {
-            if (!is_name(restriction.column) && std::ranges::none_of(restriction.columns, is_name)) continue;
-            TRY(request.rename(restriction));
-            may_meet_hidden &= restriction.column != read.key_;
-        }
-        if (statement.complete) {
-            TRY(read.choose_columns(statement, may_meet_hidden, request));
-        }
-        // The rows of one table, such as its many tablets, are hidden together or not at all.
-        const auto* table = statement.restriction_on("table_id");
-        if (may_meet_hidden && !(table && table->op == Operator::eq)) read.limit_ = request.lift(statement.limit);
-    }
+    TRY(read.edit_select(statement, keyspace, request));
     read.skips_metadata_ = parameters.has(query_flag::kSkipMetadata);
     edit.ask_for_metadata(parameters);
     text = request.apply(statement.text, edit);
     return read;
 }
 
+Status SystemRead::check(const Statement& statement, std::string_view keyspace, const Renaming& to_target) {
+    const ParametersView none{};
+    RequestEdit request(none, to_target, false);
+    return SystemRead().edit_select(statement, keyspace, request);
+}
+
+Status SystemRead::edit_select(const Statement& select, std::string_view keyspace, RequestEdit& request) {
+    if (select.kind != StatementKind::select) return ok();
+    is_json_ = select.select_json;
+    is_of_application_ = !is_system_keyspace(select.table.qualified() ? select.table.keyspace : keyspace);
+    if (is_of_application_) return ok();
+    key_ = keyspace_column(select.table, keyspace);
+    if (!select.complete && !key_.empty())
+        return fail(Errc::malformed, "Penumbra cannot parse this SELECT, so it cannot apply map-keyspace to it");
+    bool may_meet_hidden = !key_.empty();
+    const auto is_name = [this](std::string_view column) { return holds_name(column, key_); };
+    for (const auto& restriction : select.where) {
+        if (!is_name(restriction.column) && std::ranges::none_of(restriction.columns, is_name)) continue;
+        TRY(request.rename(restriction));
+        may_meet_hidden &= restriction.column != key_;
+    }
+    if (!select.complete) return ok();
+    if (select.aggregates && may_meet_hidden) {
+        if (!is_partitioned_by_keyspace(select.table, keyspace)) return refuse_read("an aggregate over all keyspaces");
+        if (select.group_by.empty()) {
+            TRY(group_by_keyspace(select, request));
+        }
+    }
+    TRY(choose_columns(select, may_meet_hidden, request));
+    // The rows of one table, such as its many tablets, are hidden together or not at all.
+    const auto* table = select.restriction_on("table_id");
+    if (may_meet_hidden && !(table && table->op == Operator::eq)) limit_ = request.lift(select.limit);
+    return ok();
+}
+
+/// The server aggregates each keyspace alone, and merged() combines those that are not hidden.
+Status SystemRead::group_by_keyspace(const Statement& select, RequestEdit& request) {
+    if (select.select_json || select.per_partition_limit) return refuse_read("this aggregate");
+    for (const auto& [expression, alias] : select.selectors) {
+        const auto name = lowercase_of(expression.text);
+        if (aggregates_of(expression).empty()) {
+            merges_.emplace_back();
+        } else if (!is_aggregate(expression) || name == "avg") {
+            return refuse_read("this aggregate");
+        } else {
+            merges_.emplace_back(name == "min" ? "min" : name == "max" ? "max" : "sum");
+        }
+    }
+    const auto end = select.where.empty() ? select.table.range.end : select.where.back().range.end;
+    request.put({end, end}, fmt::format(" GROUP BY {}", key_));
+    request.ask_for_one_page();
+    return ok();
+}
+
 Status SystemRead::choose_columns(const Statement& select, bool may_meet_hidden, RequestEdit& request) {
     bool has_key = false;
     for (const auto& [expression, alias] : select.selectors) {
         if (expression.is(TermKind::star)) return ok();
-        const bool is_plain = expression.is(TermKind::column) && (!select.select_json || alias.empty());
-        if (!is_plain && (may_meet_hidden || mentions_name(expression, key_))) return refuse_read("this selector");
-        has_key |= is_plain && expression.text == key_;
-        if (!select.select_json) selected_.emplace_back(is_plain ? expression.text : "");
+        const auto function = is_aggregate(expression) ? lowercase_of(expression.text) : std::string();
+        const bool is_of_column = expression.elements.size() == 1 && expression.elements[0].is(TermKind::column);
+        // In a group of one keyspace, the least name is that name.
+        const bool is_extreme = (function == "min" || function == "max") && is_of_column && may_meet_hidden &&
+                                expression.elements[0].text == key_;
+        const auto column = expression.is(TermKind::column) ? expression.text : is_extreme ? key_ : std::string_view();
+        const bool computes_on_name =
+            column.empty() && mentions_name(expression, key_) && !(function == "count" && is_of_column);
+        // A user's function may be an aggregate.
+        if (computes_on_name || (may_meet_hidden && calls_user_function(select, expression)))
+            return refuse_read("this selector");
+        has_key |= column == key_;
+        selected_.emplace_back(column);
     }
     if (!may_meet_hidden || has_key) return ok();
-    if (select.select_json) return refuse_read("JSON without the keyspace");
     const auto first = select.selectors.front().expression.range.begin;
     request.put({first, first}, fmt::format("{}, ", key_));
     selected_.emplace(selected_.begin(), key_);
@@ -258,8 +364,44 @@ Status SystemRead::choose_columns(const Statement& select, bool may_meet_hidden,
     return ok();
 }
 
+std::optional<std::string> SystemRead::shown_json(std::string_view json, const Renaming& to_source) const {
+    const auto members = members_of(json);
+    std::string out = "{";
+    for (std::size_t i = 0; i < members.size(); ++i) {
+        const auto& [key, value] = members[i];
+        const auto name = i < selected_.size() ? std::string_view(selected_[i]) : key;
+        std::string shown_value(value);
+        if (!is_of_application_ && holds_name(name, key_) && value.starts_with('"')) {
+            const auto renamed = renamed_value(name, value.substr(1, value.size() - 2), to_source);
+            if (!renamed) return std::nullopt;
+            shown_value = fmt::format("\"{}\"", *renamed);
+        }
+        if (i == 0 && has_added_key_) continue;
+        out += fmt::format("{}\"{}\": {}", out.size() > 1 ? ", " : "", renamed_json_key(key, to_source), shown_value);
+    }
+    return out + '}';
+}
+
+Result<std::vector<Cell>> SystemRead::merged(const std::vector<std::vector<Cell>>& groups,
+                                             std::span<const ColumnSpec> columns) const {
+    std::vector<Cell> row;
+    for (std::size_t i = 0; i < merges_.size(); ++i) {
+        std::vector<Cell> values;
+        values.reserve(groups.size());
+        for (const auto& group : groups) values.push_back(group[i]);
+        if (merges_[i].empty()) {
+            row.push_back(values.empty() ? Cell() : values.front());
+            continue;
+        }
+        TRY(auto result, aggregate(merges_[i], columns[i].type, values));
+        row.push_back(std::move(result.value));
+    }
+    return row;
+}
+
 std::optional<std::string> SystemRead::shown(const ColumnSpec& column, std::string_view name, std::string_view value,
                                              const Renaming& to_source) const {
+    if (is_json_) return shown_json(value, to_source);
     const auto& type = *column.type;
     const auto prose = [&to_source](std::string_view text) { return renamed_prose(text, to_source); };
     const bool is_prose =
@@ -268,7 +410,6 @@ std::optional<std::string> SystemRead::shown(const ColumnSpec& column, std::stri
         return renamed_elements(value, prose);
     if (!type.is_text()) return std::string(value);
     if (is_describe_) return shown_description(name, value, to_source);
-    if (name == "[json]") return shown_json(value, key_.empty() ? kKeyspaceName : key_, to_source);
     if (holds_name(name, key_)) return renamed_value(name, value, to_source);
     return is_prose ? prose(value) : std::string(value);
 }
@@ -278,29 +419,38 @@ Status SystemRead::answer(const FrameView& frame, const Renaming& to_source, Byt
     TRY(const auto rows, decode_rows(frame));
     auto metadata = rows.metadata;
     auto& columns = metadata.columns;
-    if (columns.size() != rows.column_count() || (!selected_.empty() && selected_.size() != columns.size()))
+    const bool has_own_names = selected_.empty() || is_json_;
+    if (columns.size() != rows.column_count() || (!has_own_names && selected_.size() != columns.size()))
         return fail(Errc::malformed, "the rows of a system table have other columns than their SELECT");
-    const std::size_t first = has_added_key_ ? 1 : 0;
-    Bytes cells;
-    Writer writer(cells);
-    std::int32_t count = 0;
+    const std::size_t first = has_added_key_ && !is_json_ ? 1 : 0;
+    std::vector<std::vector<Cell>> kept;
     rows.for_each([&](std::span<const CellView> row) {
-        if (count == limit_) return;
-        const auto start = cells.size();
         // DESCRIBE has the columns keyspace_name, type and name. The name of a keyspace repeats the first.
         const bool is_of_keyspace = is_describe_ && row.size() > 2 && text_of(row[1].bytes()) == "keyspace";
+        std::vector<Cell> values;
         for (std::size_t i = 0; i < row.size(); ++i) {
             const auto name = is_of_keyspace && i == 2 ? kKeyspaceName
-                              : selected_.empty()      ? columns[i].name
+                              : has_own_names          ? columns[i].name
                                                        : std::string_view(selected_[i]);
             const auto value = shown(columns[i], name, text_of(row[i].bytes()), to_source);
-            if (!value) return cells.resize(start);
-            if (i >= first) write_value(writer, row[i].has_value() ? CellView(bytes_of(*value)) : row[i]);
+            if (!value) return;
+            if (i >= first) values.push_back(owned(row[i].has_value() ? CellView(bytes_of(*value)) : row[i]));
         }
-        ++count;
+        kept.push_back(std::move(values));
     });
     columns.erase(columns.begin(), columns.begin() + static_cast<std::ptrdiff_t>(first));
     metadata.column_count = static_cast<std::int32_t>(columns.size());
+    if (!merges_.empty()) {
+        if (metadata.paging_state) return fail(Errc::malformed, "an aggregate of a system table has several pages");
+        TRY(auto row, merged(kept, columns));
+        kept.assign(1, row);
+    }
+    const auto count = std::min(static_cast<std::int32_t>(kept.size()), limit_.value_or(INT32_MAX));
+    Bytes cells;
+    Writer writer(cells);
+    for (const auto& row : std::span(kept).first(static_cast<std::size_t>(count))) {
+        for (const auto& value : row) write_value(writer, value ? CellView(BytesView(*value)) : CellView::null());
+    }
     if (skips_metadata_) metadata.flags |= metadata_flag::kNoMetadata;
     const ResponseHead head{.version = frame.version(),
                             .stream = frame.header.stream,
