@@ -22,6 +22,14 @@ Result<std::set<std::pair<std::string, std::string>>> built_names(const Result<c
     return names;
 }
 
+Result<Preparation> preparation_in(BytesView reply) {
+    TRY(const auto frame, cql::view_frame(reply, cql::Direction::response));
+    TRY(const auto prepared, cql::decode_prepared(frame));
+    Preparation found;
+    for (const auto& column : prepared.result_metadata.columns) found.columns.emplace_back(column.name);
+    return found;
+}
+
 class LiveProbe final : public ClusterProbe {
   public:
     explicit LiveProbe(cluster::Cluster& cluster) : cluster_(cluster), session_(cluster.session()) {}
@@ -91,18 +99,19 @@ class LiveProbe final : public ClusterProbe {
         co_return catalog;
     }
 
-    Task<Result<std::string>> prepare(std::string text, Deadline by) override {
+    Task<Result<Preparation>> prepare(std::string text, Deadline by) override {
         Bytes request;
         cql::encode_prepare(request, {}, text);
         const std::string no_keyspace;
         AWAIT_VALUE(const auto reply, session_->send(std::move(request), no_keyspace, by));
         const auto prepared = sync::answer_of(reply);
+        if (prepared) co_return preparation_in(reply);
         // A server checks permissions only after it has accepted the text.
-        if (prepared || has_code(prepared.error(), cql::ErrorCode::unauthorized)) co_return std::string();
+        if (has_code(prepared.error(), cql::ErrorCode::unauthorized)) co_return Preparation{};
         const auto& error = prepared.error();
         if (has_code(error, cql::ErrorCode::syntax_error) || has_code(error, cql::ErrorCode::invalid) ||
             has_code(error, cql::ErrorCode::server_error))
-            co_return error.what;
+            co_return Preparation{error.what};
         co_return fail(error);
     }
 
@@ -142,10 +151,18 @@ class LiveProbe final : public ClusterProbe {
         co_return found;
     }
 
+    Task<Result<TimeZones>> time_zones(Deadline by) override {
+        // A stalled node must not use up the time of the gate. Its zone changes only with a restart.
+        if (!zones_.empty()) by = by.or_sooner(Deadline::in(Shard::here().clock(), Seconds(1)));
+        AWAIT_VALUE(zones_, read_time_zones(session_.get(), zones_, by));
+        co_return zones_;
+    }
+
   private:
     cluster::Cluster& cluster_;
     std::unique_ptr<cluster::Session> session_;
     OwnRoles own_roles_{cluster_};
+    TimeZones zones_;
 };
 
 }  // namespace

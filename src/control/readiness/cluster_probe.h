@@ -10,6 +10,7 @@
 #include "cluster/identity.h"
 #include "cluster/rights.h"
 #include "control/readiness/server_limits.h"
+#include "control/readiness/time_zones.h"
 #include "control/roles/role_catalog.h"
 #include "cql/schema/schema.h"
 #include "runtime/task.h"
@@ -23,6 +24,12 @@ namespace penumbra::control {
 struct LoginProbe {
     bool is_accepted = false;
     std::optional<cluster::OwnRights> rights;  ///< empty if the cluster does not list them
+};
+
+struct Preparation {
+    std::string refusal = {};  ///< empty if the cluster prepares the text
+    /// The names in its result. Empty if Penumbra's user lacks the permission to see them.
+    std::vector<std::string> columns = {};
 };
 
 enum class Derived : std::uint8_t { index, view };
@@ -53,11 +60,11 @@ class ClusterProbe {
     virtual Task<Result<LoginProbe>> look_up(std::string user, Deadline by) = 0;
     /// See read_access(). If the configured user cannot list all roles, each of `users` lists its own.
     virtual Task<Result<RoleCatalog>> access(std::vector<cluster::LoginPtr> users, Deadline by) = 0;
-    /// The cluster's refusal; empty if it prepares the text.
-    virtual Task<Result<std::string>> prepare(std::string text, Deadline by) = 0;
+    virtual Task<Result<Preparation>> prepare(std::string text, Deadline by) = 0;
     virtual Task<std::vector<NodeBuilds>> builds(Derived kind, Deadline by) = 0;
     /// Empty if the server does not show its settings to Penumbra's user.
     virtual Task<Result<ServerSettings>> settings(Deadline by) = 0;
+    virtual Task<Result<TimeZones>> time_zones(Deadline by) = 0;
 };
 
 std::unique_ptr<ClusterProbe> probe_of(cluster::Cluster& cluster);

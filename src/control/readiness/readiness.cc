@@ -3,6 +3,7 @@
 #include "control/readiness/incidents.h"
 #include "control/readiness/usage_gaps.h"
 #include "control/readiness/verdict.h"
+#include "proxy/plan/server_times.h"
 #include "runtime/async.h"
 
 namespace penumbra::control {
@@ -25,6 +26,20 @@ Task<GateResult> Readiness::judge_new_rights(routing::Side next_primary, std::se
     auto findings = rights_.compare(next_primary, std::move(tables)).value();
     if (findings.gained.empty()) co_return GateResult{MoveGate::users_ready, true, std::move(findings.advice)};
     co_return GateResult{MoveGate::users_ready, false, describe(findings.gained), Remedy::decide_rights};
+}
+
+Task<GateResult> Readiness::judge_time_zones(std::set<proxy::UsedTable> tables, Deadline by) {
+    const auto schema = target_->schema();
+    const auto has_timestamps = [&schema](const proxy::UsedTable& name) {
+        const auto* table = schema ? schema->table(name.first, name.second) : nullptr;
+        return table != nullptr && proxy::has_timestamps(*table);
+    };
+    if (std::ranges::none_of(tables, has_timestamps)) co_return GateResult{MoveGate::statements_ready, true, {}};
+    std::vector<Task<Result<TimeZones>>> reads;
+    reads.push_back(of_source_.time_zones(by));
+    reads.push_back(of_target_.time_zones(by));
+    const auto zones = co_await when_all(std::move(reads));
+    co_return time_zones_gate(zones[0], zones[1]);
 }
 
 RoleCopy::Knowledge Readiness::role_knowledge(Nanos timeout) {
@@ -65,7 +80,10 @@ Task<std::vector<GateResult>> Readiness::judge_again(routing::Side next_primary,
     // This one asks every node, so a single frozen node takes all of its time.
     judgements.push_back(gates.indexes.judge(tables, Deadline::in(clock, timeout / 4)));
     judgements.push_back(judge_new_rights(next_primary, tables, by));
+    judgements.push_back(judge_time_zones(tables, by));
     auto results = co_await when_all(std::move(judgements));
+    const auto zones = std::move(results.back());
+    results.pop_back();
     add_verdict(results.front(), results.back());
     results.pop_back();
     if (!used.gaps.empty())
@@ -86,6 +104,7 @@ Task<std::vector<GateResult>> Readiness::judge_again(routing::Side next_primary,
         const auto is_of_kind = [wanted = kind](const auto& one) { return one.kind == wanted; };
         if (is_unmeasured(answer) && std::erase_if(used.incidents, is_of_kind) > 0) add_verdict(results[1], answer);
     }
+    add_verdict(results[1], zones);
     add_verdict(results[1],
                 levels_gate(next_primary, probe(next_primary), probe(routing::other(next_primary)), used.demands));
     add_incidents(results[1], used.incidents, next_primary);
@@ -95,7 +114,8 @@ Task<std::vector<GateResult>> Readiness::judge_again(routing::Side next_primary,
 
 Task<Result<std::vector<std::string>>> Readiness::compare_limits(routing::Side next_primary,
                                                                  std::set<proxy::UsedTable> tables, Deadline by) {
-    const auto used = usage_.of(tables, Shard::here().clock().now() - window_);
+    auto used = usage_.of(tables, Shard::here().clock().now() - window_);
+    std::erase_if(used.statements, [](const auto& one) { return one->table == proxy::kSystemTables; });
     if (used.statements.empty()) co_return std::vector<std::string>();
     AWAIT_VALUE(const auto current, probe(routing::other(next_primary)).settings(by));
     AWAIT_VALUE(const auto next, probe(next_primary).settings(by));

@@ -73,6 +73,8 @@ class Readiness {
 
     /// The part of users_ready about rights that a user would gain.
     Task<GateResult> judge_new_rights(routing::Side next_primary, std::set<proxy::UsedTable> tables, Deadline by);
+    /// The part of statements_ready about times without a zone. It asks nobody if the tables have no timestamps.
+    Task<GateResult> judge_time_zones(std::set<proxy::UsedTable> tables, Deadline by);
     /// For a user whose password is not known. A login without tokens stands for its name alone.
     proxy::Logins logins_by_name(const std::string& user) const;
 

@@ -37,7 +37,11 @@ Task<Result<RoleCatalog>> RememberingProbe::access(std::vector<cluster::LoginPtr
     return recall(&Answers::roles, count, cluster_.access(std::move(users), by));
 }
 
-Task<Result<std::string>> RememberingProbe::prepare(std::string text, Deadline by) {
+Task<Result<TimeZones>> RememberingProbe::time_zones(Deadline by) {
+    return recall(&Answers::time_zones, true, cluster_.time_zones(by));
+}
+
+Task<Result<Preparation>> RememberingProbe::prepare(std::string text, Deadline by) {
     return recall(&Answers::statements, text, cluster_.prepare(text, by));
 }
 

@@ -36,18 +36,20 @@ class RememberingProbe final : public ClusterProbe {
     Task<Result<LoginProbe>> log_in(cluster::LoginPtr login, Deadline by) override;
     Task<Result<LoginProbe>> look_up(std::string user, Deadline by) override;
     Task<Result<RoleCatalog>> access(std::vector<cluster::LoginPtr> users, Deadline by) override;
-    Task<Result<std::string>> prepare(std::string text, Deadline by) override;
+    Task<Result<Preparation>> prepare(std::string text, Deadline by) override;
     Task<std::vector<NodeBuilds>> builds(Derived kind, Deadline by) override;
     Task<Result<ServerSettings>> settings(Deadline by) override;
+    Task<Result<TimeZones>> time_zones(Deadline by) override;
 
   private:
     struct Answers {
         std::map<cluster::Login, Result<LoginProbe>> logins;
         std::map<std::string, Result<LoginProbe>> users;
         std::map<std::size_t, Result<RoleCatalog>> roles;  ///< by the number of users, which may add to a catalog
-        std::map<std::string, Result<std::string>> statements;
+        std::map<std::string, Result<Preparation>> statements;
         std::map<Derived, std::vector<NodeBuilds>> builds;
         std::map<bool, Result<ServerSettings>> settings;  ///< one entry
+        std::map<bool, Result<TimeZones>> time_zones;     ///< one entry
     };
 
     /// Runs `asking` only if the answer is not known.

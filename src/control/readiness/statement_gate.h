@@ -14,6 +14,10 @@ namespace penumbra::control {
 /// ScyllaDB prepares INSERT JSON with a condition and ignores the condition, so the proxy refuses it.
 bool ignores_condition(const proxy::UsedStatement& statement, const cql::Schema& source, const cql::Schema& target);
 
+/// Describes the first result column or JSON key of the statement that `next` names otherwise than `current`. Empty if
+/// there is none.
+Task<Result<std::string>> renamed_column(std::string text, ClusterProbe* next, ClusterProbe* current, Deadline by);
+
 /// The gate statements_ready for switches to one cluster. It prepares each statement shape there, once for each version
 /// of its keyspace and of the cluster's guardrails. Control shard.
 class StatementGate {

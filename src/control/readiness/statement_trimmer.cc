@@ -53,7 +53,9 @@ Task<Result<proxy::Usage::Verdict>> StatementTrimmer::verdict_of(proxy::UsedStat
     const auto by = Deadline::in(Shard::here().clock(), kTimeout);
     AWAIT_VALUE(const auto on_source, source_.prepare(statement->text, by));
     AWAIT_VALUE(const auto on_target, target_.prepare(statement->text, by));
-    co_return on_source.empty() == on_target.empty() ? harmless : harmful;
+    if (on_source.refusal.empty() != on_target.refusal.empty()) co_return harmful;
+    AWAIT_VALUE(const auto renamed, renamed_column(statement->text, &target_, &source_, by));
+    co_return renamed.empty() ? harmless : harmful;
 }
 
 }  // namespace penumbra::control

@@ -13,6 +13,7 @@
 #include "proxy/ddl/role_change.h"
 #include "proxy/ddl/schema_change.h"
 #include "proxy/ddl/truncate.h"
+#include "proxy/request/request_reports.h"
 #include "proxy/request/request_rules.h"
 #include "proxy/shard/request_cost.h"
 #include "proxy/system_tables/virtual_answer.h"
@@ -120,6 +121,8 @@ void run_statement(ShardServices& shard, const ClientRequest& request, const Pie
         case Plan::Kind::use:
             return spawn(use_keyspace(&shard, client, stream, std::string(statement.keyspace)));
         case Plan::Kind::virtual_table:
+            // The gate passes over a statement that both clusters refuse.
+            if (piece.plan->system_shape != 0) report_system_read(shard, request, piece);
             return spawn(answer_virtual(&shard, client, stream, request.frame, text(), keyspace));
         case Plan::Kind::protected_table:
             // This is the message of a server that checks permissions. Other servers would take the write, and break

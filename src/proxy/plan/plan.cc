@@ -18,6 +18,7 @@
 #include "proxy/plan/server_rules.h"
 #include "proxy/plan/server_times.h"
 #include "proxy/plan/shape_hash.h"
+#include "proxy/plan/system_statement.h"
 #include "proxy/topology/virtual_tables.h"
 
 namespace penumbra::proxy {
@@ -284,7 +285,11 @@ PlanPtr make_plan(const cql::Statement& statement, std::string_view keyspace, ro
     plan->not_understood = !statement.complete || statement.kind == StatementKind::unknown;
     plan->repeated_names = RepeatedNames::of(statement);
     const ValueFinder finder(statement, plan->repeated_names.get());
-    if (plan->kind == Plan::Kind::read || plan->kind == Plan::Kind::write || plan->kind == Plan::Kind::truncate) {
+    plan->system_shape = system_shape_of(statement, keyspace);
+    if (statement.kind == StatementKind::describe) {
+        plan->described_on = describing_side(statement, keyspace, *plan->router);
+    } else if (plan->kind == Plan::Kind::read || plan->kind == Plan::Kind::write ||
+               plan->kind == Plan::Kind::truncate) {
         for (const auto& part : statement.parts()) {
             if (part.table) add_part(part, finder, keyspace, *plan);
         }
@@ -331,6 +336,8 @@ PlanPtr make_plan(const cql::Statement& statement, std::string_view keyspace, ro
 
 void collect_routes(const Plan& plan, const cql::ValuesView& values, Phases& phases, Scopes& scopes) {
     if (plan.parts.empty()) {
+        if (plan.described_on)
+            return add_route({routing::kDefaultScope, routing::only(*plan.described_on)}, phases, scopes);
         // No table that we could find: it may touch any. Reads of nothing we know go where everything is.
         const auto side = plan.router->metadata_side();
         const bool stands_in = plan.kind == Plan::Kind::read && !plan.is_select &&

@@ -169,6 +169,8 @@ struct Plan {
     /// A DESCRIBE or a SELECT whose rows may name objects that Penumbra does not own: see schema_read().
     bool lists_objects = false;
     bool names_role_table = false;
+    std::optional<routing::Side> described_on;  ///< of a DESCRIBE, which has no parts
+    std::uint64_t system_shape = 0;             ///< see system_shape_of()
     /// One of those six, or it may touch closed rows. Other requests pay one branch for all.
     bool needs_screening = false;
     /// The table whose CDC log a SELECT reads, in the keyspace of its part. Empty for other statements.

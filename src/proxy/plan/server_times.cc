@@ -24,10 +24,6 @@ bool depends_on_server(std::string_view text) {
     return std::ranges::equal(text, std::string_view("now"), {}, lower) || cql::lacks_zone(text);
 }
 
-bool has_timestamps(const cql::Table& table) {
-    return std::ranges::any_of(table.columns, [](const auto& column) { return mentions_timestamp(*column.type); });
-}
-
 /// Names are in lower case unless they have quotes of their own.
 const cql::ColumnDef* column_of(const cql::Table& table, std::string_view key) {
     if (key.size() >= 2 && key.front() == '"' && key.back() == '"') return table.column(key.substr(1, key.size() - 2));
@@ -127,6 +123,10 @@ const DataType* of_element(const DataType* type, bool key) {
 bool mentions_timestamp(const DataType& type) {
     if (type.kind == TypeKind::timestamp) return true;
     return std::ranges::any_of(type.elements, [](const auto& inner) { return mentions_timestamp(*inner); });
+}
+
+bool has_timestamps(const cql::Table& table) {
+    return std::ranges::any_of(table.columns, [](const auto& column) { return mentions_timestamp(*column.type); });
 }
 
 bool json_depends_on_server(std::string_view json, const cql::Table* row_of) {

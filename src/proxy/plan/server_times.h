@@ -10,6 +10,7 @@ namespace penumbra::proxy {
 
 /// Whether values of the type are timestamps or hold some.
 bool mentions_timestamp(const cql::DataType& type);
+bool has_timestamps(const cql::Table& table);
 
 /// Whether a server that reads this JSON takes a time from itself: in the place of a timestamp "now" is its clock, and
 /// what names no zone is in the one that it runs in. `row_of`: the table whose columns the JSON names, null where it is

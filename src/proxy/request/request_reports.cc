@@ -9,8 +9,10 @@
 #include "base/capacities.h"
 #include "cql/language/parser.h"
 #include "cql/language/rewrite.h"
+#include "proxy/client/login_checks.h"
 #include "proxy/client/usage_report.h"
 #include "proxy/plan/server_rules.h"
+#include "proxy/plan/without_literals.h"
 #include "proxy/request/demands.h"
 #include "proxy/request/request_rules.h"
 
@@ -47,6 +49,8 @@ void report_shapes(ShardServices& shard, const ClientRequest& request) {
     const auto now = Shard::here().now();
     const auto sampled = stats.tenant_traffic.sample(now);
     for (const auto& piece : request.pieces) {
+        if (piece.plan->system_shape != 0) [[unlikely]]
+            report_system_read(shard, request, piece);
         for (const auto& part : piece.plan->parts) {
             if (sampled > 0) [[unlikely]]
                 report_tenant(stats.tenant_traffic, *shard.router(), part, piece.values, sampled, now);
@@ -123,6 +127,25 @@ void report_timestamps(ShardServices& shard, const ClientRequest& request) {
 }
 
 }  // namespace
+
+void report_system_read(ShardServices& shard, const ClientRequest& request, const Piece& piece) {
+    const auto now = Shard::here().now();
+    const auto& plan = *piece.plan;
+    const auto& client = request.client->identity();
+    if (!shard.stats().usage_filter.is_due(plan.system_shape ^ client.id(), now)) return;
+    auto& usage = *shard.context().usage;
+    for (const auto side : routing::kSides) {
+        if (!plan.login_limit || !borrows_login(shard, client, side)) continue;
+        usage.add_incident({Incident::Kind::refused, side, plan.system_shape, kSystemTables, cql::shape(piece.cql()),
+                            "a client without a login runs as Penumbra's user there, and " + plan.login_limit->why,
+                            now});
+    }
+    if (usage.see_statement(kSystemTables, plan.system_shape, now)) return;
+    const auto text = without_literals(piece.cql());
+    const std::string_view keyspace = piece.prepared ? piece.prepared->text->keyspace : request.keyspace;
+    usage.add_statement(plan.system_shape,
+                        {kSystemTables, keyspace.empty() ? text : cql::qualify(cql::parse(text), keyspace)}, now);
+}
 
 void report_conditions(const ClientRequest& request, ConditionUse& use) {
     for (const auto& piece : request.pieces) {

@@ -42,4 +42,7 @@ void for_each_observation(const ClientRequest& request, Visit visit) {
     }
 }
 
+/// Records a piece that has a Plan::system_shape.
+void report_system_read(ShardServices& shard, const ClientRequest& request, const Piece& piece);
+
 }  // namespace penumbra::proxy

@@ -231,7 +231,8 @@ void Usage::restore(const UsageRecord& record) {
     merge(record);
 }
 
-Usage::Snapshot Usage::of(const std::set<UsedTable>& tables, SteadyTime since) const {
+Usage::Snapshot Usage::of(std::set<UsedTable> tables, SteadyTime since) const {
+    tables.insert(kSystemTables);
     Snapshot found;
     std::map<std::string_view, User> users;
     const std::lock_guard lock(mutex_);

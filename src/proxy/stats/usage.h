@@ -29,6 +29,10 @@ namespace penumbra::proxy {
 /// Keyspace and table. A view counts as its base table.
 using UsedTable = std::pair<std::string, std::string>;
 
+/// Stands for all system tables and for DESCRIBE. Its entries count for every migration, because a cluster that takes
+/// over one of them answers these reads once the other cluster is gone.
+inline const UsedTable kSystemTables{"system", ""};
+
 /// One example of a statement shape that a cluster has executed.
 struct UsedStatement {
     UsedTable table;
@@ -188,8 +192,8 @@ class Usage {
     /// until they have been checked again. Capacities::stored_usage_bytes bounds that room.
     void restore(const UsageRecord& record);
 
-    /// The cost follows the entries of these tables.
-    Snapshot of(const std::set<UsedTable>& tables, SteadyTime since) const;
+    /// The cost follows the entries of these tables. It adds those of kSystemTables.
+    Snapshot of(std::set<UsedTable> tables, SteadyTime since) const;
     /// Also true if a gap may hide one.
     bool has_conditional_write(const UsedTable& table, SteadyTime since) const;
     /// The entries that were seen again after UsageRecord::version was `version`. Zero returns all.

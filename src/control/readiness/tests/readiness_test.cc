@@ -45,21 +45,24 @@ struct PlayedProbe final : ClusterProbe {
         co_return probe;
     }
     Task<Result<RoleCatalog>> access(std::vector<cluster::LoginPtr>, Deadline) override { co_return roles; }
-    Task<Result<std::string>> prepare(std::string text, Deadline) override {
+    Task<Result<Preparation>> prepare(std::string text, Deadline) override {
         ++requests;
         if (is_silent) co_return fail(Errc::timeout, "no answer");
-        co_return refusals[text];
+        co_return Preparation{refusals[text], columns[text]};
     }
     Task<std::vector<NodeBuilds>> builds(Derived, Deadline) override {
         ++requests;
         co_return nodes;
     }
     Task<Result<ServerSettings>> settings(Deadline) override { co_return limits; }
+    Task<Result<TimeZones>> time_zones(Deadline) override { co_return zones; }
 
     cql::SchemaPtr tables = testing::shop_schema();
     std::map<std::string, cluster::OwnRights> users;
     RoleCatalog roles{.roles = {}, .hash_table = {}, .checks_passwords = false};
     std::map<std::string, std::string> refusals;
+    std::map<std::string, std::vector<std::string>> columns;
+    TimeZones zones{{"node", {0, 0}}};
     std::vector<NodeBuilds> nodes;
     ServerSettings limits;
     std::set<std::string> changed_passwords;
