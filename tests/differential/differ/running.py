@@ -186,6 +186,7 @@ class Run:
     def _portion(self, work: Work, phase: str, number: int, count: int) -> None:
         work.stream.portion(number)
         work.run([work.stream.next() for _ in range(count)], phase, self.options.most_failures)
+        work.run(work.stream.races(count // 30), phase, self.options.most_failures)
         work.run(work.stream.sweep(), phase, self.options.most_failures)
 
     @staticmethod

@@ -7,6 +7,7 @@ import struct
 import time
 from random import Random
 
+from . import undated
 from .reads import Reads
 from .schema import KEYSPACE, SchemaMaker, Table, name_of
 from .steps import Step, slots_used
@@ -25,6 +26,7 @@ class Stream:
     def __init__(self, seed: int | str, version: int, tables: int = 6, vectors: bool = False,
                  without_system: bool = False, without_changes: bool = False) -> None:
         self._rng = Random(f"stream {seed}")
+        self._race_rng = Random(f"races {seed}")
         self._version = version
         self._schema = SchemaMaker(self._rng, vectors)
         self._tables = tables
@@ -50,10 +52,13 @@ class Stream:
         self._reads = Reads(self._rng, not self._without_system)
 
     def beginning(self) -> list[Step]:
-        made = [self._ddl(text) for text in self._schema.statements(self._tables)]
+        made = [self._ddl(text) for text in self._schema.statements(self._tables)] + [undated.creation()]
         if self._rng.random() < 0.5:
             made.append(self._use(KEYSPACE))
         return made
+
+    def races(self, count: int) -> list[Step]:
+        return undated.races(self._race_rng, count)
 
     def sweep(self) -> list[Step]:
         """Reads everything, in pages."""

@@ -210,6 +210,10 @@ std::size_t Cluster::logins() const {
     return state_->logins;
 }
 
+void Cluster::date_by_milliseconds() {
+    state_->node_clocks.emplace();
+}
+
 void Cluster::spare_record() {
     state_->spares_record = true;
 }

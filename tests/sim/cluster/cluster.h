@@ -117,6 +117,8 @@ class Cluster {
     void refuse_writes(Nanos duration);
     /// From now on refuse_writes() spares kRecordKeyspace, as if its replicas had room.
     void spare_record();
+    /// Each node dates conditional writes, and writes without a timestamp, by whole milliseconds and its own counter.
+    void date_by_milliseconds();
     /// Every node acknowledges a statement that contains `words`, and does not apply it. heal() does not end this.
     void ignore_writes_with(std::string words);
     /// A SELECT that contains `words` runs at once and is answered after `delay`. Other requests do not wait for it.

@@ -1,9 +1,11 @@
 // The wall clocks of the application's hosts, the proxies and the nodes are wrong.
 
+#include <deque>
 #include <thread>
 
 #include <fmt/format.h>
 
+#include "sim/application/mutations.h"
 #include "sim/steps/step.h"
 
 namespace penumbra::sim::rounds {
@@ -43,6 +45,34 @@ void drift_node_clock(World& world, Dice& dice) {
     world.has_drifted_node = true;
 }
 
+/// Plain and conditional writes of one row follow each other within a millisecond, through all proxies in turn.
+void race_writes(World& world, Dice& dice) {
+    auto partitions = world.application.tables.partitions();
+    std::erase_if(partitions, [&world](const Partition* one) {
+        return one->table().columns != Columns::plain || one->is_excused || one->is_vague() ||
+               world.application.failing.contains(one);
+    });
+    if (partitions.empty()) return;
+    auto& partition = *dice.pick(partitions);
+    std::deque<Session> sessions;
+    for (const auto& proxy : world.deployment.contact_points())
+        sessions.emplace_back(world.application, std::vector{proxy}, kAdmin, 0);
+    std::size_t turn = 0;
+    const auto next = [&]() -> Session& { return sessions[turn++ % sessions.size()]; };
+    for (int race = 0; race < 8; ++race) {
+        const auto row = dice.between(0, kRows - 1);
+        const bool exists = dice.percent(70);
+        const auto& table = partition.table();
+        auto conditional = exists ? deletion(table, row) : insertion(table, row, dice);
+        conditional.condition = exists ? " IF EXISTS" : " IF NOT EXISTS";
+        if (!next().write(partition, exists ? insertion(table, row, dice) : deletion(table, row), dice) ||
+            !next().write(partition, std::move(conditional), dice) ||
+            (dice.percent(30) && !next().write(partition, insertion(table, row, dice), dice)) ||
+            !next().read(partition, dice))
+            return;
+    }
+}
+
 }  // namespace
 
 Steps clock_steps() {
@@ -58,6 +88,8 @@ Steps clock_steps() {
         {"client_clock_jumps", 60, 6, has_skew, jump_client_clock},
         {"proxy_clock_jumps", 4, 8, has_right_clocks, jump_proxy_clock, {}, Step::Traffic::waits},
         {"node_clock_drifts", 20, 4, dates_at_client, drift_node_clock},
+        of_feature(Feature::server_timestamps,
+                   {"writes_race", 0, 25, is_healthy, race_writes, {}, Step::Traffic::waits}),
     };
 }
 

@@ -124,7 +124,9 @@ World::World(const Features& chosen, Dice& dice, History& notes)
     for (const auto side : routing::kSides) {
         site(side).cluster().set_hint_delay(kHintDelay);
         site(side).cluster().set_build_time(dice.between(Seconds(0), kLongestBuild));
+        if (features.has(Feature::server_timestamps)) site(side).cluster().date_by_milliseconds();
     }
+    if (features.has(Feature::skewed_clusters)) skew_clusters(dice);
     source_.cluster().set_build_time({});
     for (const auto& keyspace : kKeyspaces) source_.execute(application.tables.keyspace_definition(keyspace));
     for (auto* table : application.tables.in_use()) {
@@ -149,6 +151,16 @@ World::World(const Features& chosen, Dice& dice, History& notes)
         for (auto& offset : application.clock_offsets | std::views::drop(1))
             offset = dice.between(Seconds(-2), Seconds(2));
     }
+}
+
+/// It gets a copy of the dice, so the round's other draws stay the same.
+void World::skew_clusters(Dice dice) {
+    for (const auto side : routing::kSides) {
+        const auto offset = dice.between(Millis(-200), Millis(200));
+        history.note(fmt::format("the clock of the {} is off by {:+} ms", to_string(side), offset / Millis(1)));
+        for (const auto& host : site(side).hosts()) host.set_clock_offset(offset);
+    }
+    has_drifted_node = true;
 }
 
 /// The operator brings the application's users to the target with `penumbra roles copy`.

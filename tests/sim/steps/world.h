@@ -166,6 +166,7 @@ class World {
 
   private:
     void create_users();
+    void skew_clusters(Dice dice);
     void create_side_tables();
     void create_decoy();
     bool succeeds_directly(const Partition& partition, const Request& request, const Login* login, Nanos began);

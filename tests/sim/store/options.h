@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
@@ -20,6 +21,9 @@ struct Options {
     std::int32_t page_size = 0;              ///< 0: no paging
     std::optional<Bytes> paging_state = {};
     std::optional<std::int32_t> now_in_seconds = {};  ///< of protocol v5: replaces `now` for TTLs and tombstones
+
+    /// Replaces `now` for the cells of a write without a timestamp, and of a conditional write. May be empty.
+    std::function<std::int64_t(const Bytes* conditional_key)> date_write = {};
 
     std::int64_t seconds() const { return now_in_seconds ? *now_in_seconds : now / 1'000'000; }
 };

@@ -71,6 +71,8 @@ constexpr auto kOdds = std::to_array<FeatureOdds>({
     {Feature::returning_site, "returning_site", kOnlyByName},        // steps/second_state_steps.cc; see draw()
     {Feature::default_watches, "default_watches", kOnlyByName},      // see has_default_watches() and draw()
     {Feature::record_refused, "record_refused", kOnlyByName},        // full disks refuse the record too; see draw()
+    {Feature::server_timestamps, "server_timestamps", kOnlyByName},  // nodes date writes as Cassandra does; see draw()
+    {Feature::skewed_clusters, "skewed_clusters", kOnlyByName},      // within allowed-skew; see draw()
 });
 
 /// A feature gives another one a further chance. The rules apply in this order.
@@ -117,6 +119,12 @@ Features Features::draw(std::uint64_t seed) {
     bit(Feature::default_watches) = Dice(seed ^ 0xDEFA).percent(70) && !features.has(Feature::cold_table);
     // The server dates a conditional write, so even one cluster loses writes that a skewed client mixes with it.
     if (features.has(Feature::skewed_clocks)) bit(Feature::conditions) = false;
+    // One cluster, too, loses a conditional write in the millisecond of a write that its client has dated.
+    const bool has_dates = features.has(Feature::client_timestamps) || features.has(Feature::skewed_clocks) ||
+                           features.has(Feature::retries);
+    bit(Feature::server_timestamps) =
+        Dice(seed ^ 0x0DE4).percent(40) && features.has(Feature::conditions) && !has_dates;
+    bit(Feature::skewed_clusters) = Dice(seed ^ 0x5CE3).percent(50) && features.has(Feature::server_timestamps);
     return features;
 }
 

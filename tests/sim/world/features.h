@@ -67,6 +67,8 @@ enum class Feature : std::uint8_t {
     returning_site,
     default_watches,
     record_refused,
+    server_timestamps,
+    skewed_clusters,
 };
 
 /// Each seed turns on a random subset, so that rare combinations are frequent in some rounds.

@@ -10,6 +10,7 @@
 #include "sim/cluster/auth/actor.h"
 #include "sim/cluster/cluster_options.h"
 #include "sim/cluster/state/node.h"
+#include "sim/cluster/state/node_clocks.h"
 #include "sim/cluster/state/replication.h"
 #include "sim/cluster/state/ring.h"
 #include "sim/cluster/state/word_faults.h"
@@ -108,6 +109,7 @@ struct ClusterState {
     std::int64_t views_lost_at = 0;
     std::string sync_period;  ///< see Cluster::set_sync_period()
     std::int64_t last_timestamp = 0;
+    std::optional<NodeClocks> node_clocks;  ///< see Cluster::date_by_milliseconds()
 
     std::vector<Event> events;  ///< only grows; each server remembers how many it has sent
     std::vector<std::string> unsupported;

@@ -143,6 +143,13 @@ Reply with_quorum(ClusterState& cluster, Request& request, const WriteRequest* w
         return {invalid("Invalid consistency for conditional update. Must be one of SERIAL or LOCAL_SERIAL")};
 
     request.options.now = cluster.next_timestamp();
+    if (cluster.node_clocks) {
+        const auto wall = cluster.options.clock->wall_micros();
+        request.options.now = cluster.node_clocks->now(request.node, wall);
+        request.options.date_write = [&cluster, node = request.node, wall](const Bytes* key) {
+            return cluster.node_clocks->date_write(node, wall, key);
+        };
+    }
     std::optional<Origin> origin;
     if (uses_replicas && !is_record && cluster.replication.observes(request.client))
         origin = {request.client, std::string(text), request.user};

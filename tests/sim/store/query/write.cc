@@ -179,12 +179,15 @@ Result<WriteOutcome> run_write(const WriteRequest& request, const Context& conte
         TRY(bind_write(request.writes[i], context, targets[i]));
     }
     WriteOutcome outcome;
-    TRY(auto timestamp,
-        timestamp_of(request.batch_timestamp, {context, options.values}, options.timestamp.value_or(options.now)));
+    const auto server_time = [&](const Bytes* key) {
+        return options.date_write ? options.date_write(key) : options.now;
+    };
+    TRY(auto timestamp, timestamp_of(request.batch_timestamp, {context, options.values},
+                                     options.timestamp ? *options.timestamp : server_time(nullptr)));
     if (request.is_conditional()) {
         TRY(outcome.result, check_request(request, targets, context));
         if (!outcome.result.applied()) return outcome;
-        timestamp = options.now;  // the Paxos ballot replaces the client's timestamp
+        timestamp = server_time(&targets[0].keys[0].bytes);  // the Paxos ballot replaces the client's timestamp
     }
     for (std::size_t i = 0; i < targets.size(); ++i) {
         const auto* plan = request.writes[i].plan;
