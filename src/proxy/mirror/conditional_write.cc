@@ -80,9 +80,11 @@ Task<void> ConditionalWrite::run_copy(std::shared_ptr<ConditionalWrite> self, Ro
     if (!self->is_copying()) co_return;
     // A cell from the future is a client's, and hides this write.
     if (ballot && *ballot > shard.timestamps(primary).next() + kMaxSkew) ballot.reset();
+    // A write that only removes elements leaves older timestamps.
+    if (row.is_for_list() && ballot < self->before_paxos_) ballot.reset();
     self->end_turn(ballot);
     // Below the floor, a pending effect or a repair could win over the copy.
-    if (ballot != self->effect_timestamp_ || !shard.breaker(shadow).allows(Shard::here().now())) {
+    if (row.is_for_list() || ballot != self->effect_timestamp_ || !shard.breaker(shadow).allows(Shard::here().now())) {
         self->end_copy(LegOutcome::refused);
         co_return;
     }

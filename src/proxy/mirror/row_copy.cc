@@ -1,6 +1,9 @@
 #include "proxy/mirror/row_copy.h"
 
+#include <algorithm>
 #include <array>
+
+#include "sync/io/requester.h"
 
 namespace penumbra::proxy {
 
@@ -14,6 +17,21 @@ RowCopy::RowCopy(const Plan& plan, const cql::ValuesView& values) : plan_(plan.r
         for (const auto& source : *sources) key_.emplace_back(copy_of(source.in(values).value_or(BytesView())));
     }
     for (const auto& column : plan_->columns) is_unset_.push_back(column.is_unset(values));
+}
+
+const std::string& RowCopy::select_on(cluster::Session& primary, const ReadBack& plan) {
+    if (!plan.is_for_list()) return plan.select;
+    return sync::element_times(primary) == sync::ElementTimes::shown ? plan.select_times_with_lists : plan.select_times;
+}
+
+std::optional<std::int64_t> RowCopy::latest_time() const {
+    std::optional<std::int64_t> latest;
+    for (std::size_t column = 0; !rows_.empty() && column < rows_.columns().size(); ++column) {
+        const auto time = rows_[0][column].bytes();
+        if (time.size() == sizeof(std::int64_t))
+            latest = std::max(latest, std::optional(load_be<std::int64_t>(time.data())));
+    }
+    return latest;
 }
 
 bool RowCopy::find_times() {
@@ -35,9 +53,10 @@ Task<std::optional<std::int64_t>> RowCopy::read(cluster::Session* primary, Level
     options.consistency = level.consistency;
     options.datacenter = std::move(level.datacenter);
     options.by = by;
-    auto rows = co_await primary->execute(plan_->select, key_, std::move(options));
+    auto rows = co_await primary->execute(select_on(*primary, *plan_), key_, std::move(options));
     if (!rows) co_return std::nullopt;  // the resync that follows reports a lasting error
     rows_ = std::move(rows).value();
+    if (is_for_list()) co_return latest_time();
     if (!find_times()) co_return std::nullopt;
     co_return load_be<std::int64_t>(timestamp_.bytes().data());
 }

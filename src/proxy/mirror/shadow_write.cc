@@ -199,6 +199,11 @@ void ShadowWrite::decide_on_row_copy() {
                         !request_.flags.meets_repair && routing::waits_for_shadow(request_.phase) &&
                         conditional_->is_ordered() &&
                         shard_.context().cluster(routing::other(primary_.side())).is_connected();
+    if (state_.copies_row && piece.plan->read_back->is_for_list()) {
+        // The read only dates the effect.
+        state_.copies_row =
+            may_send_effect() && !RowCopy::select_on(shard_.session(primary_.side()), *piece.plan->read_back).empty();
+    }
     if (!state_.copies_row) conditional_->end_turn();
 }
 

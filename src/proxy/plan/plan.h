@@ -47,6 +47,12 @@ struct ReadBack {
     std::string write;   ///< an INSERT binds columns, key and TTL; an UPDATE binds TTL, columns and key
     bool is_insert = false;
     std::vector<ValueSource> columns;  ///< only markers matter: they may be unset
+    /// Set in place of the others for a write of a list. They bind the key, and return only timestamps. The first one
+    /// leaves out the lists, and is empty if no column remains.
+    std::string select_times;
+    std::string select_times_with_lists;
+
+    bool is_for_list() const { return !select_times_with_lists.empty(); }
 };
 using ReadBackPtr = std::shared_ptr<const ReadBack>;
 

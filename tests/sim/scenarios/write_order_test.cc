@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 #include <gmock/gmock.h>
 
+#include "cql/types/scalars.h"
 #include "sim/os/network.h"
 #include "sim/os/simulation.h"
 #include "sim/scenarios/scenario.h"
@@ -166,6 +167,32 @@ TEST(WriteOrder, ItHoldsAcrossTheProxiesOfAFleet) {
         scenario.leader();
         expect_order_across_switches(scenario);
     });
+}
+
+/// The source is the primary. One of the clusters is a Cassandra 4.1, which shows no timestamps of elements.
+TEST(WriteOrder, TheShadowGetsListElementsAtTheirBallot) {
+    for (const auto& features : {Words{"server_timestamps"}, Words{"server_timestamps", "from_5_0"}}) {
+        Scenario::play(features, [](Scenario& scenario) {
+            JobQueue::create(scenario);
+            JobQueue jobs(scenario.deployment().contact_points());
+            jobs.set();
+            scenario.begin("acme", Phase::shadow_sync);
+            auto& world = scenario.world();
+            world.set_distance(Side::source, Millis(6));
+            const bool is_shown = world.features.has(Feature::from_5_0);
+            const auto read = [&world](Side side, std::string_view selector) {
+                const auto text = fmt::format("SELECT {} FROM shop.jobs", selector);
+                return cql::decode_bigint(*world.site(side).cluster().read(text).value().rows.at(0).at(0)).value();
+            };
+            for (int step = 0; step < 5; ++step) {
+                ASSERT_TRUE(jobs.send(fmt::format(
+                    "UPDATE shop.jobs SET state = {0}, steps = steps + [{0}] WHERE tenant_id = 'acme' IF EXISTS",
+                    step)));
+                EXPECT_EQ(read(Side::target, is_shown ? "WRITETIME(state)" : "MAXWRITETIME(steps)"),
+                          read(Side::source, is_shown ? "MAXWRITETIME(steps)" : "WRITETIME(state)"));
+            }
+        });
+    }
 }
 
 TEST(WriteOrder, AFailoverToAFarSlowerClockRefusesOnlyConditions) {
