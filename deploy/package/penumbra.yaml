@@ -344,8 +344,8 @@ state: /var/lib/penumbra
 # proxies of a source the same.
 #record-keyspace: penumbra
 
-# What a table may lose in a move: KEYSPACE.TABLE=masks, =encryption, =row-ttl, =index, =trigger or =cdc; during
-# a copy =cdc or =vector-index. * is a wildcard.
+# What a table may lose in a move: KEYSPACE.TABLE=masks, =encryption, =row-ttl, =index, =trigger, =constraints,
+# =options or =cdc; during a copy =cdc or =vector-index. * is a wildcard.
 # A reload applies a change.
 #accept-schema-loss: []
 

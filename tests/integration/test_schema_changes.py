@@ -66,7 +66,7 @@ def test_what_4_1_says_is_said_as_5_0_takes_it(penumbra, connect, source, target
     assert before == after
     assert len(before["columns"]) == 5 and before["indexes"] == [("t", "by_v")]
     told = report(process)
-    assert [one["outcome"] for one in told] == ["same", "same", "translated", "same", "same", "same"]
+    assert [one["outcome"] for one in told] == ["same", "same", "translated", "translated", "same", "same"]
     assert "crc_check_chance" not in told[2]["sent"][0] and "crc_check_chance" in told[2]["changes"][0]["what"]
     assert process.cli("schema", "report", "-o", "json")["total"] == 6
     assert "crc_check_chance" in process.cli("schema", "report")

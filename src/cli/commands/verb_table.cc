@@ -133,7 +133,7 @@ const VerbRow kVerbs[] = {
      "Compares tables, columns, keys, types, indexes, views, functions and default TTLs, but no server-internal "
      "tables.\n"
      "Other options are listed as not carried. Exit status 1 when there is a difference, or a loss of masks,\n"
-     "encryption or per-row TTL that accept-schema-loss does not name.\n\n"
+     "encryption, per-row TTL, constraints or unknown options that accept-schema-loss does not name.\n\n"
      "Examples:\n"
      "  penumbra schema diff\n"
      "  penumbra schema diff -o json | jq -r '.differences[]'"},

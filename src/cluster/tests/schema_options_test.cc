@@ -41,6 +41,20 @@ TEST(SchemaOptions, ScyllasExtensionsBecomeOptions) {
     EXPECT_THAT(table.unknown, ElementsAre("the extension novel", "the extension tombstone_gc"));
 }
 
+TEST(SchemaOptions, EachEntryOfConfigsAndEachNewColumnIsAnOption) {
+    const auto rows = row_with({{"keyspace_name", "text", "'k'"},
+                                {"configs", "map<text, text>", "{'auto_repair_enabled': 'true', 'later': 'it''s'}"},
+                                {"novel", "int", "7"}});
+    const auto expected =
+        ElementsAre(Pair("auto_repair_enabled", "true"), Pair("later", "'it''s'"), Pair("novel", "7"));
+    cql::Table table;
+    read_scylla_table_options(rows, rows[0], table);
+    EXPECT_THAT(table.options, expected);
+    cql::OptionValues of_keyspace;
+    read_keyspace_options(rows, rows[0], of_keyspace);
+    EXPECT_THAT(of_keyspace, expected);
+}
+
 TEST(SchemaOptions, AMaskGetsItsArgumentsBack) {
     const auto rows = row_with({{"function_keyspace", "text", "'system'"},
                                 {"function_name", "text", "'mask_inner'"},

@@ -8,7 +8,9 @@
 
 #include "cql/ddl/describe.h"
 #include "cql/ddl/option_rule.h"
+#include "cql/ddl/scylla_rules.h"
 #include "cql/ddl/translate.h"
+#include "cql/language/parser.h"
 #include "cql/types/text.h"
 
 namespace penumbra::cql::ddl {
@@ -30,6 +32,18 @@ bool is_spelled_by_server(std::string_view option) {
     return option == "compaction" || option == "compression" || option == "speculative_retry" || option == "caching";
 }
 
+/// Adds the sub-options of `value` that the other system has not taken. The thresholds are every strategy's defaults.
+void add_lost_compaction(const std::string& value, const std::string& there, std::vector<Change>& changes) {
+    const auto text = "ALTER TABLE t WITH compaction = " + value;
+    const auto statement = parse(text);
+    const auto map = statement.schema ? map_property(statement, "compaction") : std::nullopt;
+    if (!map) return;
+    for (const auto& entry : map->entries()) {
+        if (!is_among(entry.key, {"min_threshold", "max_threshold"}) && !there.contains(quote_text(entry.key)))
+            changes.push_back({fmt::format("'{}' omitted from compaction", entry.key), "the other cluster lacks it"});
+    }
+}
+
 /// How a known option of a table differs on the other cluster.
 struct OptionDifference {
     std::vector<Change> changes;  ///< what the translation loses
@@ -45,6 +59,8 @@ OptionDifference compare_option(const std::string& name, const std::string& valu
     auto changes = translate(fmt::format("ALTER TABLE t WITH {} = {}", name, value), dialect, options).changes;
     // A mere change of spelling loses nothing.
     std::erase_if(changes, [](const Change& change) { return change.why.starts_with("how "); });
+    if (changes.empty() && name == "compaction" && found != twin.options.end() && from.is_scylla() != to->is_scylla())
+        add_lost_compaction(value, found->second, changes);
     const bool can_be_set = changes.empty() && (from.is_scylla() == to->is_scylla() || !is_spelled_by_server(name));
     return {std::move(changes), can_be_set};
 }
@@ -128,6 +144,7 @@ std::string default_options_statement(const Statement& create, const Table& tabl
     for (const auto& [name, value] : table.options) {
         // No configuration changes their defaults. A later statement has set them, and it must keep its place.
         if (is_among(name, {"default_time_to_live", "gc_grace_seconds", "cdc", "comment"})) continue;
+        if (name.starts_with("transactional_")) continue;  // A gate asks to turn Accord off.
         if (std::ranges::count(create.schema->properties, name, &Property::name) == 0 &&
             compare_option(name, value, *twin, from, to, dialect).can_be_set)
             wanted.push_back(fmt::format("{} = {}", name, value));

@@ -31,6 +31,37 @@ std::vector<std::string> problems(const cql::Index& here, const cql::Index& ther
     return AcceptedLosses::parse(accepted).value().problems({&table}, {}, to);
 }
 
+TEST(AcceptedLosses, AnUnknownOptionOrAConstraintRequiresConsent) {
+    cql::Table table{"shop", "users"};
+    cql::Table view{"shop", "by_email"};
+    view.is_view = true;
+    view.base = "users";
+    cql::Schema to;
+    to.add_keyspace("shop", "");
+    to.add_table(table);
+    to.add_table(view);
+    auto from = to;
+    table.options = {{"novel", "1"}, {"auto_repair_enabled", "true"}};
+    table.constraints["age"] = "age > 0";
+    view.options["novel"] = "2";
+    from.add_table(view);
+    from.edit_keyspace_options("shop") = {{"wide", "3"}, {"durable_writes", "false"}};
+    const auto with = [](const std::vector<std::string>& accepted) { return AcceptedLosses::parse(accepted).value(); };
+    EXPECT_THAT(with({}).problems({&table}, from, to),
+                ElementsAre(AllOf(HasSubstr("novel = 1"), HasSubstr("add shop.users=options")),
+                            AllOf(HasSubstr("CHECK age > 0"), HasSubstr("add shop.users=constraints")),
+                            AllOf(HasSubstr("shop.by_email"), HasSubstr("add shop.users=options")),
+                            AllOf(HasSubstr("wide = 3"), HasSubstr("add shop.*=options"))));
+    EXPECT_THAT(with({"shop.*=options", "shop.users=constraints"}).problems({&table}, from, to), IsEmpty());
+
+    // The newer server gives every table this value.
+    cql::Table own{"system_schema", "tables"};
+    own.options["novel"] = "1";
+    from.add_table(own);
+    EXPECT_THAT(with({"shop.*=constraints"}).option_problems({&table}, from, to, AcceptedLosses::Way::back),
+                ElementsAre(HasSubstr("novel = 2"), HasSubstr("wide = 3")));
+}
+
 TEST(IndexLosses, AnotherClassAnalyzerOrSimilarityRequiresAcceptance) {
     const auto sasi = index_using("org.apache.cassandra.index.sasi.SASIIndex", {{"case_sensitive", "false"}});
     EXPECT_THAT(problems(sasi, index_using("sai")),

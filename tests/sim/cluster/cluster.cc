@@ -263,6 +263,10 @@ void Cluster::set_release(std::size_t node, Release release) {
     state_->set_release(node, release);
 }
 
+void Cluster::use_latest_defaults() {
+    state_->options.has_latest_defaults = true;
+}
+
 void Cluster::set_sync_period(std::string period) {
     state_->sync_period = std::move(period);
 }

@@ -86,6 +86,8 @@ class Cluster {
     void replace(std::size_t dead, std::size_t spare);
     /// Upgrades a node or rolls it back. Call it while the node does not run.
     void set_release(std::size_t node, Release release);
+    /// See ClusterOptions::has_latest_defaults. It requires 5.0.
+    void use_latest_defaults();
     /// Each replica drops the partitions that it no longer owns.
     void cleanup();
 

@@ -42,6 +42,8 @@ struct ClusterOptions {
     /// The cluster's own name for keyspaces that the test calls otherwise. It applies to the statements, catalog and
     /// observer of Cluster, and not to clients.
     std::map<std::string, std::string, std::less<>> own_names = {};
+    /// As in cassandra_latest.yaml, SAI and unified compaction are the defaults.
+    bool has_latest_defaults = false;
 
     const Endpoint& advertised_by(std::size_t node) const { return (advertised.empty() ? nodes : advertised)[node]; }
     bool has_authorizer() const { return has_passwords && checks_permissions; }

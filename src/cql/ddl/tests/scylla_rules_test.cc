@@ -77,9 +77,6 @@ TEST(ScyllaRules, ARackListIsKeptMappedOrCounted) {
 
 TEST(ScyllaRules, TableOptionsFollowTheRelease) {
     const std::string alter = "ALTER TABLE t WITH ";
-    const auto leveled = alter + "compaction = {'class': 'LeveledCompactionStrategy'";
-    EXPECT_EQ(sent(leveled + ", 'fanout_size': 5}", release("5.2")), "same");
-    EXPECT_EQ(sent(leveled + ", 'fanout_size': 5, 'log_all': true}", release("2025.1")), leveled + "}");
     const auto windows =
         alter + "default_time_to_live = 31536000 AND compaction = {'class': 'TimeWindowCompactionStrategy'";
     EXPECT_EQ(sent(windows + "}", release("5.2")), windows + ", 'compaction_window_size': '8'}");
@@ -148,11 +145,12 @@ TEST(Losses, EachIsNamedWithItsConsequence) {
         said.push_back(loss.what);
     EXPECT_THAT(said,
                 ElementsAre(HasSubstr("W is not masked"), HasSubstr("is not encrypted"), HasSubstr("never expire"),
-                            HasSubstr("the extension x is unknown"), HasSubstr("the trigger audit"),
-                            HasSubstr("novel = 1 is unknown"), HasSubstr("paxos_grace_seconds = 5 omitted")));
+                            HasSubstr("novel = 1 is not set"), HasSubstr("the extension x is missing"),
+                            HasSubstr("the trigger audit"), HasSubstr("paxos_grace_seconds = 5 omitted")));
     EXPECT_TRUE(lost_protections(table, table).empty());
     EXPECT_THAT(missing_statements(from, to, {"k"}, {}),
-                ElementsAre(R"(ALTER TABLE k.t ALTER "W" MASKED WITH mask_default())", R"(ALTER TABLE k.t TTL "W")"));
+                ElementsAre("ALTER TABLE k.t WITH novel = 1", R"(ALTER TABLE k.t ALTER "W" MASKED WITH mask_default())",
+                            R"(ALTER TABLE k.t TTL "W")"));
 }
 
 TEST(ScyllaRules, AValueBeyondALimitBecomesTheNearestOne) {

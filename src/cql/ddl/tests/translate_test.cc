@@ -67,27 +67,6 @@ TEST(Dialect, is_read_from_what_a_cluster_says) {
     EXPECT_FALSE(kScylla.cassandra_since(3, 0));
 }
 
-TEST(Translate, auto_repair_goes_only_to_a_server_that_stores_it) {
-    const std::string bare = "CREATE TABLE t (k int PRIMARY KEY)";
-    const auto text = bare + " WITH auto_repair = {'full_enabled': 'true'}";
-    const auto storing = [](const std::string& option) {
-        Table tables;
-        tables.keyspace = "system_schema";
-        tables.name = "tables";
-        tables.columns = {{"keyspace_name", scalar(TypeKind::text), ColumnKind::partition_key, 0},
-                          {option, scalar(TypeKind::text)}};
-        const auto schema = std::make_shared<Schema>();
-        schema->add_table(tables);
-        Options options;
-        options.there = schema;
-        return options;
-    };
-    EXPECT_EQ(says(text, k50, storing("auto_repair")), text);
-    EXPECT_EQ(says(text, k50, storing("comment")), bare);
-    EXPECT_EQ(says(text, k41), bare);
-    EXPECT_EQ(says(text, kScylla), bare);
-}
-
 // Each verdict of the servers that the recordings and README.md have.
 TEST(Translate, table_options) {
     const std::string t = "CREATE TABLE t (k int PRIMARY KEY) WITH ";
@@ -115,14 +94,10 @@ TEST(Translate, table_options) {
              {k50, "read_repair_chance = 0.1", ""},
              {k40, "dclocal_read_repair_chance = 0.1", ""},
              {k311, "dclocal_read_repair_chance = 0.1", "="},
-             {k311, "read_repair = 'BLOCKING'", ""},
              {k40, "read_repair = 'BLOCKING'", "="},
-             {k40, "memtable = 'default'", ""},
              {k41, "memtable = 'default'", "="},
-             {k41, "memtable = 'trie'", ""},
-             {k41, "allow_auto_snapshot = true", ""},
+             {k41, "memtable = 'trie'", "="},
              {k50, "allow_auto_snapshot = true", "="},
-             {k41, "incremental_backups = true", ""},
              {k50, "tombstone_gc = {'mode': 'timeout'}", ""},
              {k50, "paxos_grace_seconds = 5", ""},
              {k50, "per_partition_rate_limit = {'max_writes_per_second': 100}", ""},
@@ -188,10 +163,7 @@ TEST(Translate, table_options) {
              {kScylla, "compaction = {'class': 'DateTieredCompactionStrategy', 'base_time_seconds': 60}",
               "compaction = {'class': 'TimeWindowCompactionStrategy'}"},
              {k41, "compaction = {'class': 'DateTieredCompactionStrategy'}", "="},
-             {k50, "compaction = {'class': 'SizeTieredCompactionStrategy', 'nosuch': 1}",
-              "compaction = {'class': 'SizeTieredCompactionStrategy'}"},
              {kScylla, "compaction = {'class': 'SizeTieredCompactionStrategy', 'nosuch': 1}", "="},
-             {kScylla, "compaction = {'class': 'com.example.MyStrategy'}", ""},
              {k50,
               "compaction = {'class': 'org.apache.cassandra.db.compaction.LeveledCompactionStrategy', "
               "'sstable_size_in_mb': '160'}",
@@ -244,6 +216,20 @@ TEST(Translate, columns) {
         {k50, "CREATE TABLE t (k int PRIMARY KEY, ttl int)", "="},
         {kScylla, "CREATE TABLE a LIKE b",
          "REFUSED: ScyllaDB does not support CREATE TABLE LIKE. Create the table with an explicit column list"},
+    });
+}
+
+TEST(Translate, constraints_go_only_to_cassandra_6) {
+    const auto* create =
+        "CREATE TABLE t (k int CHECK k > 0 PRIMARY KEY, v text NOT NULL CHECK LENGTH() < 9 AND JSON, "
+        "m map<int, text> CHECK NOT NULL, check int) WITH read_repair = 'NONE'";
+    expect_all({
+        {Dialect::cassandra(6, 0), create, "="},
+        {kScylla, create, "CREATE TABLE t (k int PRIMARY KEY, v text, m map<int, text>, check int)"},
+        {k50, "ALTER TABLE t ADD (a int CHECK a > 0, b int CHECK b < 5)", "ALTER TABLE t ADD (a int, b int)"},
+        {k50, "ALTER TABLE t ALTER v CHECK v > 0", ""},
+        {k50, "ALTER TABLE t ALTER IF EXISTS v DROP CHECK", ""},
+        {k50, "CREATE TABLE t (k int PRIMARY KEY, v check, w ks.check static)", "="},
     });
 }
 

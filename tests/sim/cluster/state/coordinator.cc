@@ -73,7 +73,9 @@ Result<Answer> change_schema(ClusterState& cluster, const Plan& plan, const Requ
     for (const auto node : cluster.ring.members_from(cql::kMinToken))
         datacenters.push_back(cluster.nodes[node].datacenter);
     const auto before = cluster.catalog;
-    const DdlContext context{cluster.options.release, datacenters, plan.keyspace, cluster.ids, request.options.now};
+    const DdlContext context{cluster.options.release, datacenters,
+                             plan.keyspace,           cluster.ids,
+                             request.options.now,     cluster.options.has_latest_defaults};
     TRY(const auto events, run_ddl(*plan.statement, cluster.catalog, context));
     if (events.empty()) return Answer();
     for (auto& node : cluster.nodes) {

@@ -30,6 +30,7 @@ struct DdlContext {
     std::string_view keyspace;                 ///< completes unqualified names
     Ids& ids;
     std::int64_t now;
+    bool has_latest_defaults = false;  ///< SAI and unified compaction
 };
 
 /// Runs CREATE, ALTER or DROP. A failure leaves the catalog unchanged.

@@ -60,6 +60,7 @@ Result<cql::Index> read_index(const SchemaEdit& edit, const Table& table) {
     index.name = edit.name.empty() ? default_name(edit, table, name) : edit.name;
     TRY(check_name(index.name));
     TRY(index.target, target_of(table, *column, part));
+    if (edit.context.has_latest_defaults) index.class_name = "sai";
     if (tokens.accept("using")) {
         TRY(index.class_name, tokens.constant(TokenKind::string));
         const bool is_storage_attached =

@@ -146,8 +146,10 @@ std::string extension_literal(const TextMap& map) {
     return literal;
 }
 
-/// Cassandra has none of these. Scenarios use them for Penumbra's rules about ScyllaDB's options.
-bool is_extension(const Property& property) {
+/// Cassandra has none of these. Scenarios use them for Penumbra's rules about ScyllaDB's options. No server has
+/// `future_option`, which stands for an option that only the newer of two releases has.
+bool is_extension(const Property& property, Release release) {
+    if (property.name == "future_option") return release == Release::v5_0;
     return property.name == "tombstone_gc" || property.name == "scylla_tags" ||
            (property.name == "cdc" && !property.value.is_constant());
 }
@@ -243,7 +245,7 @@ Status set_table_options(const cql::Statement& statement, Release release, Table
         if (name == "compact storage") return unsupported("COMPACT STORAGE");
         if (name == "caching" || name == "compaction" || name == "compression") {
             TRY(table.options[std::string(name)], map_option(statement, property, release));
-        } else if (is_extension(property)) {
+        } else if (is_extension(property, release)) {
             TRY(set_extension(statement, property, table));
         } else {
             TRY(set_plain_option(property, release, table));

@@ -256,6 +256,8 @@ Status complete_table(const SchemaEdit& edit, Table& table) {
     table.created_at = edit.context.now;
     table.id = edit.context.ids.time_uuid(edit.context.now);
     table.options = default_table_options();
+    if (edit.context.has_latest_defaults)
+        table.options["compaction"] = "{'class': 'org.apache.cassandra.db.compaction.UnifiedCompactionStrategy'}";
     table.arrange();
     for (const auto& property : edit.change.properties) {
         if (property.name == "clustering order by") {
