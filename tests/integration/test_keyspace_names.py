@@ -86,6 +86,15 @@ def test_the_targets_schema_has_the_applications_names(penumbra, connect, keyspa
     assert keyspace in shown("SELECT JSON * FROM system_schema.types")
     names = rows(app, "SELECT keyspace_name FROM system_schema.keyspaces")
     assert rows(app, f"SELECT keyspace_name FROM system_schema.keyspaces LIMIT {len(names)}") == names
+    assert rows(app, SimpleStatement("SELECT count(*) FROM system_schema.keyspaces", fetch_size=2)) == [(len(names),)]
+    assert "orders" in shown("SELECT JSON table_name, caching FROM system_schema.tables")
+    app.execute(f"CREATE FUNCTION {keyspace}.twice(n int) RETURNS NULL ON NULL INPUT RETURNS int LANGUAGE java "
+                "AS 'return n * 2;'", timeout=60)
+    app.execute(INSERT.format(keyspace, 1))
+    twice = f"twice(id) FROM {keyspace}.orders WHERE tenant = 'acme'"
+    for form in (str, app.prepare):
+        assert app.execute(form(f"SELECT {twice}")).column_names == [f"{keyspace}.twice(id)"]
+        assert rows(app, form(f"SELECT JSON {twice}")) == [(f'{{"{keyspace}.twice(id)": 2}}',)]
     eventually(lambda: keyspace in shown('SELECT * FROM system."IndexInfo"'), "the index is built")
     for text in ("DESCRIBE KEYSPACES", "DESCRIBE SCHEMA WITH INTERNALS", f"DESCRIBE {keyspace}", "DESCRIBE TYPES"):
         assert keyspace in shown(text, 2)
@@ -99,7 +108,7 @@ def test_the_targets_schema_has_the_applications_names(penumbra, connect, keyspa
     for text, error, words in ((f"SELECT nothing FROM {keyspace}.orders", InvalidRequest, f"{keyspace}.orders"),
                                (f'SELECT * FROM "{there}".orders', InvalidRequest, "does not exist"),
                                (f"DELETE {keyspace}.orders WHERE tenant = 'acme'", SyntaxException, "cannot parse"),
-                               ("SELECT count(*) FROM system_schema.tables", InvalidRequest, "map-keyspace")):
+                               ("SELECT avg(position) FROM system_schema.columns", InvalidRequest, "map-keyspace")):
         with pytest.raises(error, match=words):
             app.execute(text)
     batch = BatchStatement(BatchType.UNLOGGED)

@@ -32,6 +32,8 @@ bool is_chosen_by_drivers(const cql::Statement& select, std::string_view keyspac
     };
     const bool selects_all = selects(cql::TermKind::star);
     if (select.select_json || (!selects_all && !selects(cql::TermKind::column))) return false;
+    // ScyllaDB's drivers add this clause to their own reads when they have found a ScyllaDB.
+    if (select.with.timeout) return true;
     const auto table = select.table.name;
     if (keyspace == "system_schema") {
         const auto is_equality = [](const auto& one) { return one.op == cql::Operator::eq; };

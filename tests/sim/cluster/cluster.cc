@@ -247,6 +247,10 @@ void Cluster::drop_connections(std::size_t node) {
     ++state_->nodes.at(node).connection_drops;
 }
 
+void Cluster::set_time_zone(std::size_t node, Millis ahead) {
+    state_->nodes.at(node).zone = ahead;
+}
+
 void Cluster::overload(std::size_t node, Nanos duration) {
     faults_of(*state_, node).overloaded = state_->now() + duration;
 }

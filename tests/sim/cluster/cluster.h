@@ -138,6 +138,8 @@ class Cluster {
     /// The node closes its present connections without a restart. A connection closes at its next request, or within
     /// ClusterOptions::event_interval.
     void drop_connections(std::size_t node);
+    /// The node reads a literal without a zone as a time that is so far ahead of UTC.
+    void set_time_zone(std::size_t node, Millis ahead);
     /// A hint is delivered this long after its write, or after its replica is marked up. The default is 10 s. Without
     /// a delay, no new hints are kept.
     void set_hint_delay(std::optional<Nanos> delay);

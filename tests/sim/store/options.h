@@ -24,6 +24,7 @@ struct Options {
 
     /// Replaces `now` for the cells of a write without a timestamp, and of a conditional write. May be empty.
     std::function<std::int64_t(const Bytes* conditional_key)> date_write = {};
+    std::int64_t zone_millis = 0;  ///< how far the time zone of the coordinator is ahead of UTC
 
     std::int64_t seconds() const { return now_in_seconds ? *now_in_seconds : now / 1'000'000; }
 };

@@ -116,6 +116,30 @@ struct ReadinessGates : ::testing::Test {
     Readiness readiness{usage, std::unique_ptr<ClusterProbe>(source), std::unique_ptr<ClusterProbe>(target)};
 };
 
+TEST_F(ReadinessGates, AComputedColumnKeepsItsName) {
+    const std::string text = "SELECT  id, (int)1 FROM shop.orders";
+    source->columns[text] = target->columns[text] = {"id", "(int)1"};
+    sends("SELECT id, (int)1 AS one FROM shop.orders");
+    EXPECT_TRUE(judged(MoveGate::statements_ready).passed);
+    EXPECT_EQ(source->requests, 0);
+    target->columns[text] = {"id", "1"};
+    sends("SELECT JSON id, (int)1 FROM shop.orders");
+    EXPECT_THAT(judged(MoveGate::statements_ready).detail, HasSubstr("the target returns `1` in place of `(int)1`"));
+    target->columns[text] = source->columns[text];
+    EXPECT_TRUE(judged(MoveGate::statements_ready).passed);
+}
+
+TEST(TimeZonesGate, EveryNodeAndEverySeasonCounts) {
+    const TimeZones berlin{{"a", {3600, 7200, 3600, 3600}}};
+    EXPECT_TRUE(time_zones_gate(berlin, TimeZones{{"b", {3600, 7200}}, {"c", {3600, 7200, 3600, 3600}}}).passed);
+    const TimeZones one_in_lagos{{"b", berlin.at("a")}, {"c", {3600, 3600, 3600, 3600}}};
+    EXPECT_THAT(time_zones_gate(berlin, one_in_lagos).detail,
+                HasSubstr("node c of the target reads '2030-07-15 12:00:00' as UTC+01:00, and node a of the source as "
+                          "UTC+02:00"));
+    EXPECT_FALSE(time_zones_gate(one_in_lagos, berlin).passed);
+    EXPECT_FALSE(time_zones_gate(berlin, fail(Errc::timeout, "no answer")).passed);
+}
+
 TEST_F(ReadinessGates, AUserNeedsItsLoginAndItsPermissions) {
     writes("app", "orders");
     writes("elsewhere", "settings");

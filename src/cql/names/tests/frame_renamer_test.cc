@@ -6,6 +6,7 @@
 #include <gtest/gtest.h>
 
 #include "cql/protocol/rows.h"
+#include "cql/types/scalars.h"
 
 namespace penumbra::cql {
 namespace {
@@ -138,11 +139,12 @@ TEST_P(Renamer, LeavesRowsWithoutMetadataWhereTheyAre) {
 TEST_P(Renamer, SendsNothingOfWhatItRefuses) {
     EXPECT_EQ(refusal_of(query("DELETE shop.t WHERE k = 1")), ErrorCode::syntax_error);
     EXPECT_EQ(refusal_of(query("TRUNCATE t", {.keyspace = kThere})), ErrorCode::invalid);
-    for (const auto* text : {"USE store_of_ours", "SELECT count(*) FROM system_schema.tables",
+    for (const auto* text : {"USE store_of_ours", "SELECT avg(gc_grace_seconds) FROM system_schema.tables",
+                             "SELECT count(*) FROM system.compaction_history",
                              "SELECT toJson(keyspace_name) FROM system_schema.tables WHERE keyspace_name = 'shop'",
                              "SELECT * FROM system_schema.tables WHERE token(keyspace_name) > 0",
                              "SELECT * FROM system_schema.tables WHERE keyspace_name = (text) 'shop'",
-                             "SELECT JSON table_name FROM system_schema.tables",
+                             "SELECT JSON count(*) FROM system_schema.tables",
                              "DELETE FROM system_auth.role_permissions WHERE role = 'a' AND resource = 'data/shop'"})
         EXPECT_EQ(refusal_of(query(text)), ErrorCode::invalid) << text;
     EXPECT_EQ(refusal_of(query("SELECT count(*) FROM system_schema.tables WHERE keyspace_name = 'shop'")),
@@ -175,6 +177,84 @@ TEST_P(Renamer, HidesTheTargetsOwnKeyspaceWhateverIsSelected) {
     // An application's table may have such a column too.
     sent(query("SELECT keyspace_name FROM shop.t"));
     EXPECT_EQ(shown(rows({"keyspace_name"}, {"shop"})), rows({"keyspace_name"}, {"shop"}));
+}
+
+TEST_P(Renamer, RefusesAtPrepareWhatNoValuesCouldTranslate) {
+    const auto refusal = [this](std::string_view text) {
+        Bytes frame;
+        encode_prepare(frame, asking(), text);
+        return refusal_of(frame);
+    };
+    EXPECT_EQ(refusal("SELECT * FROM system_schema.tables WHERE token(keyspace_name) > ?"), ErrorCode::invalid);
+    EXPECT_EQ(refusal("SELECT count(*) FROM system_schema.tables WHERE keyspace_name IN (?, ?) LIMIT ?"), std::nullopt);
+}
+
+TEST_P(Renamer, AggregatesWithoutHiddenKeyspaces) {
+    using Groups = std::vector<std::pair<std::string, std::int64_t>>;
+    const auto result = [](const Groups& groups) {
+        RowsBuilder builder("system_schema", "tables");
+        builder.add_column("last", scalar(TypeKind::text));
+        builder.add_column("count", scalar(TypeKind::bigint));
+        for (const auto& [name, count] : groups) {
+            builder.add(name.empty() ? CellView::null() : CellView(bytes_of(name)));
+            builder.add(BytesView(encode_bigint(count)));
+        }
+        Bytes frame;
+        encode_rows(frame, answering(), builder.view());
+        return frame;
+    };
+    const auto request =
+        query("SELECT max(keyspace_name) AS last, count(*) FROM system_schema.tables", {.page_size = 2});
+    EXPECT_EQ(sent(request),
+              query("SELECT max(keyspace_name) AS last, count(*) FROM system_schema.tables GROUP BY keyspace_name",
+                    {.page_size = -1}));
+    EXPECT_EQ(shown(result({{"shop", 100}, {"store_of_ours", 2}, {"sky", 3}})), result({{"sky", 5}}));
+    sent(request);
+    EXPECT_EQ(shown(result({{"shop", 100}})), result({{"", 0}}));
+
+    EXPECT_EQ(sent(query("SELECT count(*) FROM system_schema.tables WHERE comment = '' LIMIT 1 ALLOW FILTERING")),
+              query("SELECT keyspace_name, count(*) FROM system_schema.tables WHERE comment = '' GROUP BY "
+                    "keyspace_name LIMIT 2147483647 ALLOW FILTERING"));
+}
+
+TEST_P(Renamer, TranslatesJsonOfSystemTables) {
+    EXPECT_EQ(sent(query("SELECT JSON comment, caching FROM system_schema.tables")),
+              query("SELECT JSON keyspace_name, comment, caching FROM system_schema.tables"));
+    const std::string rest = R"("comment": "a \", {b", "caching": {"keys": "ALL", "rows": "NONE"}})";
+    EXPECT_EQ(shown(rows({"[json]"}, {R"({"keyspace_name": "shop", )" + rest, R"({"keyspace_name": "x", )" + rest})),
+              rows({"[json]"}, {"{" + rest}));
+    sent(query("SELECT JSON keyspace_name AS k FROM system_schema.keyspaces"));
+    EXPECT_EQ(shown(rows({"[json]"}, {R"({"k": "store_of_ours"})"})), rows({"[json]"}, {R"({"k": "shop"})"}));
+}
+
+TEST_P(Renamer, TranslatesTheNamesOfExpressions) {
+    const auto columns = [](const std::string& name) {
+        return rows({name + ".gross(system.sum(" + name + ".net(cents)))", "(" + name + ".address)?",
+                     "(map<int, frozen<" + name + ".address>>)?", "arg0(" + name + ".gross)",
+                     "system.tojson(store_of_ours.field)", name + ".f('store_of_ours.f(')", "store_of_ours.field"},
+                    {});
+    };
+    EXPECT_EQ(shown(columns(std::string(kThere))), columns("shop"));
+}
+
+TEST_P(Renamer, TranslatesJsonKeysAlsoWithoutMetadata) {
+    Bytes frame;
+    encode_prepare(frame, asking(), "SELECT JSON gross(cents), \"Net\"(cents), keyspace_name FROM orders");
+    sent(frame, "shop");
+    frame.clear();
+    encode_prepared(frame, answering(), {.id = bytes_of("0123456789abcdef")});
+    const auto prepared = shown(frame);
+    frame.clear();
+    encode_execute(frame, asking(), decode_prepared(view_frame(prepared, Direction::response).value()).value().id,
+                   bytes_of("columns"), {.skip_metadata = true});
+    sent(frame);
+    const auto json = [](const std::string& name) {
+        return "{\"" + name + R"j(.gross(cents)": "store_of_ours.f(x)", "\")j" + name +
+               R"j(.Net(cents)\"": 1, "keyspace_name": "shop"})j";
+    };
+    // Protocol v5 gets the metadata in any case, since the node has not compared their id.
+    EXPECT_EQ(shown(rows({"[json]"}, {json(std::string(kThere))})),
+              rows({"[json]"}, {json("shop")}, GetParam() != ProtocolVersion::v5));
 }
 
 TEST_P(Renamer, TranslatesDescriptions) {

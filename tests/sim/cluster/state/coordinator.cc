@@ -145,6 +145,7 @@ Reply with_quorum(ClusterState& cluster, Request& request, const WriteRequest* w
         return {invalid("Invalid consistency for conditional update. Must be one of SERIAL or LOCAL_SERIAL")};
 
     request.options.now = cluster.next_timestamp();
+    request.options.zone_millis = cluster.nodes[request.node].zone.count();
     if (cluster.node_clocks) {
         const auto wall = cluster.options.clock->wall_micros();
         request.options.now = cluster.node_clocks->now(request.node, wall);

@@ -60,6 +60,7 @@ struct Node {
     std::int64_t joined_at = 0;          ///< microseconds; it has no record of an earlier TRUNCATE
     bool is_up = true;                   ///< never outside the ring
     std::uint64_t connection_drops = 0;  ///< the calls of Cluster::drop_connections()
+    Millis zone{};                       ///< how far its time zone is ahead of UTC
     NodeFaults faults;
     Replica replica;
     std::deque<Undo> recent_writes;  ///< oldest first

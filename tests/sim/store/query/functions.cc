@@ -94,11 +94,13 @@ Result<Cell> call_function(std::string_view function, const cql::DataType& resul
         return refuse(cql::ErrorCode::function_failure, "{}", converted.error().what);
     }
     if (function.starts_with("blobas") || function.ends_with("asblob")) {
-        TRY(or_invalid(cql::validate(result, *value)));
+        if (!cql::validate(result, *value))
+            return invalid("{}() cannot convert the value 0x{} to {}", function, to_hex(*value), cql::to_cql(result));
         return value;
     }
     if (value->empty()) return Cell();
     const auto millis = millis_of(type->kind, *value);
+    if (function == "inownzone") return Cell(cql::encode_bigint(millis - context.options.zone_millis));
     if (function == "mintimeuuid") return Cell(extreme_timeuuid(millis * 10'000, 0x80));
     if (function == "maxtimeuuid") return Cell(extreme_timeuuid(millis * 10'000 + 9'999, 0x7F));
     return Cell(from_millis(result.kind, millis));

@@ -152,10 +152,13 @@ Result<Expression> TermCompiler::constant(const Term& term, const TypePtr& type)
     if (term.is(TermKind::null)) return Expression{.type = type};
     auto bytes = cql::from_literal(*type, term.range.in(text_));
     if (!bytes && bytes.error().code == Errc::unsupported && type->kind == TypeKind::timestamp) {
-        // The text is 'now', or a time in the server's zone, which is UTC here.
+        // The text is 'now', or a time in the server's zone.
         if (!cql::parse_timestamp(term.text))
             return Expression{.kind = Kind::function, .type = type, .function = "currenttimestamp"};
-        bytes = cql::from_text(*type, term.text);
+        TRY(auto in_utc, or_invalid(cql::from_text(*type, term.text)));
+        Expression local{.kind = Kind::function, .type = type, .function = "inownzone"};
+        local.operands.push_back({.type = type, .value = std::move(in_utc)});
+        return local;
     }
     if (!bytes && term.text.empty()) return unsupported("'' as a value of {}", cql::to_cql(*type));
     TRY(auto checked, or_invalid(std::move(bytes)));
