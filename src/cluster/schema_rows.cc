@@ -30,6 +30,33 @@ Task<std::optional<cql::Uuid>> read_own_version(ControlConnection* control) {
     co_return id ? std::optional(*id) : std::nullopt;
 }
 
+/// A server that cannot describe one object fails the whole DESCRIBE. Only that keyspace is then unreadable.
+Task<Result<cql::SchemaPtr>> add_described_options(ControlConnection* control, cql::SchemaPtr schema) {
+    const auto is_internal = [](const Error& error) { return cql::has_code(error, cql::ErrorCode::server_error); };
+    const auto all = co_await control->read("DESCRIBE SCHEMA");
+    if (all) co_return with_described_options(*schema, *all);
+    if (!is_internal(all.error())) co_return fail(all.error());
+    const auto keyspaces = schema->keyspaces();
+    for (const auto& [keyspace, replication] : keyspaces) {
+        if (cql::is_system_keyspace(keyspace)) continue;
+        const auto one = co_await control->read("DESCRIBE KEYSPACE " + cql::quote_identifier(keyspace));
+        if (one) {
+            CO_TRY(schema, with_described_options(*schema, *one));
+            continue;
+        }
+        if (!is_internal(one.error())) co_return fail(one.error());
+        auto marked = std::make_shared<cql::Schema>(*schema);
+        for (const auto* table : schema->tables()) {
+            if (table->keyspace != keyspace) continue;
+            auto changed = *table;
+            mark_unreadable(changed, "the description", one.error());
+            marked->add_table(std::move(changed));
+        }
+        schema = std::move(marked);
+    }
+    co_return schema;
+}
+
 }  // namespace
 
 std::map<std::string, Replication> SystemSchemaRows::replications() const {
@@ -107,8 +134,7 @@ Task<Result<cql::SchemaPtr>> complete_schema(ControlConnection* control, const P
         if (version != rows->version) co_return fail(Errc::unavailable, "a type changed while the schema was read");
     }
     if (known && !known->is_scylla && !version_less(known->release_version(), "6.0")) {
-        AWAIT_VALUE(const auto statements, control->read("DESCRIBE SCHEMA"));
-        CO_TRY(schema, with_described_options(*schema, statements));
+        AWAIT_VALUE(schema, add_described_options(control, std::move(schema)));
     }
     co_return schema;
 }
