@@ -105,8 +105,9 @@ TEST(Upgrade, ANodeIsRolledBackAndTheProxyRestarts) {
         upgrade.begin_standby();
         upgrade.install_everywhere();
         upgrade.install(1, Release::v4_1);
-        EXPECT_EQ(outcome_for(scenario.world(), kWriter, RollingUpgrade::change("s = s + {3}") + " IF EXISTS"), "ok");
         upgrade.expect_ready();
+        EXPECT_EQ(outcome_for(scenario.world(), kWriter, RollingUpgrade::change("s = s + {3}") + " IF EXISTS"), "ok");
+        EXPECT_EQ(upgrade.findings(), "");
 
         EXPECT_TRUE(scenario.deployment().stop(scenario.deployment().proxies().front()));
         upgrade.install(1, Release::v5_0);
