@@ -6,6 +6,7 @@
 
 #include "base/capacities.h"
 #include "base/inject.h"
+#include "proxy/mirror/conditional_write.h"
 #include "proxy/mirror/journal_entries.h"
 #include "proxy/plan/key_only_insert.h"
 #include "proxy/request/request_rules.h"
@@ -25,7 +26,12 @@ void raise_floors(ShardServices& shard, const ClientRequest& request, const Writ
     if (request.is_counter()) return;
     auto& floors = *shard.context().floors;
     const auto now = Shard::here().clock().wall_micros();
-    const auto of_frame = request.is_conditional() ? now : request.write_timestamp();
+    auto of_frame = request.write_timestamp();
+    if (request.is_conditional()) {
+        // The next writes follow a primary whose clock is behind ours, and must not all be below the floor.
+        of_frame = std::min(now, shard.timestamps(outcome.primary.side).cluster_time());
+        if (outcome.conditional) of_frame = std::max(of_frame, outcome.conditional->effect_timestamp());
+    }
     const bool is_stray = outcome.primary.outcome != LegOutcome::ok && outcome.shadow.outcome != LegOutcome::unused &&
                           outcome.shadow.outcome != LegOutcome::refused;
     for (const auto& piece : request.pieces) {
@@ -280,7 +286,9 @@ void PendingEntries::note_row_marker_expiries() const {
                 expiries.forget(rows);
                 continue;
             }
-            const auto of_frame = request_.is_conditional() ? micros : request_.write_timestamp();
+            const auto of_frame = request_.is_conditional()
+                                      ? shard_.timestamps(routing::primary_of(request_.phase)).cluster_time()
+                                      : request_.write_timestamp();
             const auto written = oldest_timestamp(*piece.plan, piece.values, of_frame).value_or(of_frame);
             const bool fits = expiries.add(rows, is_applied ? std::optional(written) : std::nullopt, now);
             if (rows.expires == 0 || (fits && !is_applied)) continue;
