@@ -122,6 +122,23 @@ TEST_F(ClusterTest, LearnsItsNodesAndSchema) {
     EXPECT_TRUE(cluster->is_connected());
 }
 
+TEST_F(ClusterTest, AKeyspaceThatTheServerCannotDescribeLeavesTheOthersReadable) {
+    for (auto& node : nodes) {
+        node->release_version = "6.0.0";
+        node->schema.columns.push_back({"system_schema", "tables", "keyspace_name", "partition_key", "text", 0});
+        node->on_request = [](const LyingServer::Asked& one) {
+            if (!one.text.starts_with("DESCRIBE")) return one.server->obey(one);
+            if (one.text != "DESCRIBE KEYSPACE app") return one.server->error(one, cql::ErrorCode::server_error);
+            const auto none = SchemaRows::no_rows();
+            one.server->respond(
+                one, [&](Bytes& out, const cql::ResponseHead& head) { cql::encode_rows(out, head, none.view()); });
+        };
+    }
+    ASSERT_TRUE(start());
+    EXPECT_EQ(cluster->schema()->table("app", "rows")->unreadable, "");
+    EXPECT_TRUE(cluster->schema()->table("other", "rows")->unreadable.contains("the description of other.rows"));
+}
+
 TEST_F(ClusterTest, DoesWithoutPeersV2) {
     for (auto& node : nodes) node->has_peers_v2 = false;
     ASSERT_TRUE(start());

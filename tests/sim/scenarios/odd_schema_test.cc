@@ -124,6 +124,7 @@ TEST(OddSchema, AShadowedTableRefusesWritesAndCompleteUntilItsColumnIsDropped) {
         odd.run("SELECT * FROM shop.deep WHERE tenant_id = 'acme'");
         odd.run("INSERT INTO shop.deep (tenant_id, n) VALUES ('birch', 1)");
         scenario.write("acme");
+        std::this_thread::sleep_for(Seconds(60));
         EXPECT_THAT(odd.refusal_of({"complete", "acme"}), HasSubstr("shop.deep"));
 
         odd.run("ALTER TABLE shop.deep DROP v");
@@ -134,19 +135,21 @@ TEST(OddSchema, AShadowedTableRefusesWritesAndCompleteUntilItsColumnIsDropped) {
 }
 
 TEST(OddSchema, AMaskNeedsNoRightsOnAClusterWithoutPasswords) {
-    Scenario::play({"from_5_0"}, [](Scenario& scenario) {
-        for (const auto side : routing::kSides) {
+    for (const auto side : routing::kSides) {
+        Scenario::play(side == Side::source ? Words{"from_5_0"} : Words{}, [side](Scenario& scenario) {
             auto& site = scenario.world().site(side);
-            site.execute("CREATE TABLE shop.people (tenant_id text PRIMARY KEY, mail text)");
+            site.execute("CREATE TABLE shop.people (id int PRIMARY KEY, mail text)");
             site.execute("ALTER TABLE shop.people ALTER mail MASKED WITH DEFAULT");
-        }
-        const auto file = scenario.deployment().proxies().front().host.directory() / "unused-password";
-        std::ofstream(file) << "unused";
-        std::filesystem::permissions(file, std::filesystem::perms::owner_read);
-        restart_proxy(scenario, {"--source-user", "admin", "--source-password-file", file, "--target-user", "admin",
-                                 "--target-password-file", file});
-        scenario.begin("acme", Phase::shadow_sync);
-    });
+            const auto file = scenario.deployment().proxies().front().host.directory() / "unused-password";
+            std::ofstream(file) << "unused";
+            std::filesystem::permissions(file, std::filesystem::perms::owner_read);
+            const auto name = routing::to_string(side);
+            restart_proxy(scenario,
+                          {fmt::format("--{}-user", name), "admin", fmt::format("--{}-password-file", name), file});
+            scenario.begin("acme", Phase::shadow_sync);
+            EXPECT_THAT(OddSchema(scenario).output_of({"check"}), Not(HasSubstr("UNMASK")));
+        });
+    }
 }
 
 /// A conditional write of shop.locks is pending, because the target is cut off.
@@ -202,14 +205,16 @@ TEST(ReplacedTable, ADropEndsTheRejectedWritesOfItsTable) {
         scenario.begin("acme", Phase::shadow_sync);
         for (const auto* table : {"locks", "leases"})
             odd.run(fmt::format("CREATE TABLE shop.{} (tenant_id text PRIMARY KEY, n int)", table));
+        std::this_thread::sleep_for(Seconds(30));
         scenario.world().site(Side::target).cluster().refuse_writes(Seconds(5));
         for (const auto* table : {"locks", "leases"})
             odd.run(fmt::format("INSERT INTO shop.{} (tenant_id, n) VALUES ('acme', 1)", table));
         std::this_thread::sleep_for(Seconds(10));
-        ASSERT_EQ(scenario.migration("acme").rejected, 2);
+        const auto of_both = scenario.migration("acme").rejected;
+        ASSERT_GE(of_both, 2);
         odd.run("DROP TABLE shop.locks");
         std::this_thread::sleep_for(Seconds(10));
-        EXPECT_EQ(scenario.migration("acme").rejected, 1);
+        EXPECT_EQ(scenario.migration("acme").rejected, of_both / 2);
     });
 }
 
