@@ -65,6 +65,7 @@ struct Dialer::Race {
     OneShot<Unit> over;
     std::unique_ptr<Connection> winner;
     std::size_t left = 0;
+    bool has_choice = false;
     bool decided = false;
     std::vector<std::string> failures;  ///< one each, as they came
     std::optional<Error> lasting;
@@ -77,8 +78,13 @@ Task<void> Dialer::race(Dialer* self, std::shared_ptr<Race> race, Node to) {
     constexpr Nanos kLoginTurn = Seconds(3);
     auto opened = co_await self->greet(to, race->member_of);
     const bool logs_in = opened && opened.value()->authenticator();
+    // The last control connection may have left a slow node, which greets as quickly as the others.
+    if (const auto& pool = self->options_.pool; logs_in && race->has_choice && pool.link->round_trip() > Nanos(0)) {
+        const auto by = Deadline::in(Shard::here().clock(), pool.login_timeout);
+        opened = co_await Connection::pass_queue(std::move(opened).value(), by);
+    }
     const auto is_wanted = [&] { return !race->decided && !self->stop_.requested(); };
-    while (logs_in && is_wanted() && Shard::here().clock().now() < race->next_login_at)
+    while (opened && logs_in && is_wanted() && Shard::here().clock().now() < race->next_login_at)
         co_await race->login_ended.wait(race->login_ended.version(), Deadline{race->next_login_at}, &self->stop_);
     if (opened && is_wanted()) {
         if (logs_in) race->next_login_at = Shard::here().clock().now() + kLoginTurn;
@@ -183,6 +189,7 @@ Task<Result<std::unique_ptr<Connection>>> Dialer::connect_to_one_of(std::vector<
         const auto end = std::min(at + kAtOnce, nodes.size());
         auto racing = std::make_shared<Race>();
         racing->left = end - at;
+        racing->has_choice = racing->left > 1;
         racing->member_of = member_of;
         for (auto i = at; i < end; ++i) gate_.spawn(race(this, racing, nodes[i]));
         if (!gate_.is_closed()) co_await racing->over;

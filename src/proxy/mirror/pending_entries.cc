@@ -64,6 +64,42 @@ bool names_partitions(const ClientRequest& request, Bytes& scratch) {
     });
 }
 
+using ScopedResyncs = std::vector<std::pair<routing::ScopeId, Bytes>>;
+
+/// See PendingEntries::follow_open_attempts(). A node may be frozen for longer than the follow-up waits, so there is
+/// another one when a node returns.
+Task<void> watch_open_attempts(ShardServices* shard, LegResult primary, LegResult shadow, ScopedResyncs resyncs) {
+    constexpr Nanos kPollInterval = Millis(500);
+    const auto is_open = [](const LegResult& leg) { return leg.open_attempts && *leg.open_attempts > 0; };
+    const auto is_before = [&](Nanos age) {
+        return !shard->tasks().is_closed() && Shard::here().now() - primary.sent_at < age;
+    };
+    const auto destination = routing::other(primary.side);
+    const auto append = [&] {
+        auto& follow_ups = *shard->context().follow_ups;
+        for (const auto& [scope, payload] : resyncs) {
+            auto terms = follow_ups.expiry_terms(destination, scope);
+            if (!terms) continue;
+            terms->is_confirmed = primary.outcome == LegOutcome::ok;
+            follow_ups.append(destination, scope, *terms, BytesView(payload), {});
+        }
+    };
+    while (is_before(sync::FollowUps::kPromptWrite)) {
+        co_await sleep(kPollInterval);
+        if (!is_open(primary) && !is_open(shadow)) co_return;
+    }
+    append();
+    // The failure detector has reported a frozen node by then.
+    constexpr Nanos kDetectedAfter = Seconds(5);
+    for (std::size_t down = 0; is_before(down > 0 ? sync::FollowUps::kPatience : kDetectedAfter);) {
+        co_await sleep(kPollInterval);
+        const auto earlier = std::exchange(down, 0);
+        if (is_open(primary)) down += shard->pool(primary.side).nodes_down().size();
+        if (is_open(shadow)) down += shard->pool(destination).nodes_down().size();
+        if (down < earlier) append();
+    }
+}
+
 }  // namespace
 
 bool has_unrepeatable_values(const ClientRequest& request, const ShardServices& shard) {
@@ -386,7 +422,7 @@ void PendingEntries::follow_open_attempts(const WriteOutcome& outcome) {
     if (progress_.follow_ups_in_flight || !request_.any_plan(&Plan::may_expire) ||
         !names_partitions(request_, shard_.scratch()))
         return;
-    std::vector<std::pair<routing::ScopeId, Bytes>> resyncs;
+    ScopedResyncs resyncs;
     JournalEntries builder(request_, outcome, Shard::here().clock(), shard_.scratch());
     for (const auto& entry : builder.resyncs()) {
         Bytes payload;
@@ -396,20 +432,7 @@ void PendingEntries::follow_open_attempts(const WriteOutcome& outcome) {
             if (entry.is_for(scope)) resyncs.emplace_back(scope, payload);
         }
     }
-    // The FollowUps outlive the shard.
-    auto append_if_open = [follow_ups = shard_.context().follow_ups, payloads = std::move(resyncs),
-                           primary = outcome.primary, of_shadow = outcome.shadow.open_attempts] {
-        const auto is_open = [](const OpenAttempts& attempts) { return attempts && *attempts > 0; };
-        if (!is_open(primary.open_attempts) && !is_open(of_shadow)) return;
-        const auto shadow = routing::other(primary.side);
-        for (const auto& [scope, payload] : payloads) {
-            auto terms = follow_ups->expiry_terms(shadow, scope);
-            if (!terms) continue;
-            terms->is_confirmed = primary.outcome == LegOutcome::ok;
-            follow_ups->append(shadow, scope, *terms, BytesView(payload), {});
-        }
-    };
-    Shard::here().call_at(outcome.primary.sent_at + sync::FollowUps::kPromptWrite, std::move(append_if_open));
+    shard_.tasks().spawn(watch_open_attempts(&shard_, outcome.primary, outcome.shadow, std::move(resyncs)));
 }
 
 void PendingEntries::reset() {

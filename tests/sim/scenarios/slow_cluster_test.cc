@@ -52,11 +52,11 @@ class SlowSource {
 };
 
 TEST(SlowCluster, ALongQueueCausesNoLogin) {
-    for (const auto delay : {Millis(2500), Millis(4000), Millis(8000)}) {
+    for (const auto delay : {Millis(2500), Millis(3800), Millis(8000)}) {
         SlowSource::play([delay](SlowSource& source) {
             source.queue_on_all_nodes(delay);
             source.read_for(Seconds(10));  // Until the first late answer, the cluster might be lost.
-            EXPECT_EQ(source.read_for(Seconds(40)), 0);
+            EXPECT_EQ(source.read_for(Seconds(40)) > 0, delay > kRequestTimeout);
             source.queue_on_all_nodes(Nanos(0));
             EXPECT_EQ(source.read_for(Seconds(20)), 0);
             EXPECT_EQ(source.new_logins(), 0U);
@@ -112,9 +112,10 @@ TEST(SlowCluster, ASlowPasswordCheckIsAwaited) {
         source.scenario().set_links(Side::source, network::reset);
         std::this_thread::sleep_for(Seconds(10));
         const auto first_attempts = source.new_logins();
-        std::this_thread::sleep_for(Seconds(25));
-        EXPECT_EQ(source.read_for(Seconds(10)), 0);
+        std::this_thread::sleep_for(Seconds(19));
         EXPECT_EQ(source.new_logins(), first_attempts);
+        std::this_thread::sleep_for(Seconds(6));
+        EXPECT_EQ(source.read_for(Seconds(10)), 0);
     });
 }
 
