@@ -17,6 +17,8 @@ namespace {
 constexpr Nanos kRetireWithin = 30s;  // longer than any request waits
 /// Drivers give a connection up after about this much silence.
 constexpr Nanos kLongestPause = 60s;
+/// A node caches its own verdicts for about as long.
+constexpr Nanos kVerdictKept = 5s;
 /// Added to the load of a stalled replica. It stays the choice if it is the only one, since any other node would ask
 /// it.
 constexpr std::size_t kLoadOfStall = std::size_t{1} << 24;
@@ -644,6 +646,7 @@ Task<Result<LoginVerdict>> Pool::log_in(LoginPtr login, cql::ProtocolVersion ver
     const LoginKey key(*login, version);
     const auto [place, is_new] = checks_.try_emplace(key, std::make_shared<LoginCheck>());
     const auto check = place->second;
+    if (check->verdict) checks_.erase(place);
     if (is_new) gate_.spawn(run_check(key, by));
     const auto late = fmt::format("the {} cluster did not respond to a login in time", options_.cluster);
     const auto has_ended = [&check] { return check->verdict.has_value(); };
@@ -654,9 +657,15 @@ Task<Result<LoginVerdict>> Pool::log_in(LoginPtr login, cql::ProtocolVersion ver
 
 Task<void> Pool::run_check(LoginKey key, Deadline greeted_by) {
     auto verdict = co_await try_login(key, greeted_by);
-    const auto check = checks_.extract(key).mapped();
+    const auto check = checks_.at(key);
+    // Beside the map and this function, only callers hold it. If all have left, the next one gets the verdict.
+    const bool is_kept = verdict && check.use_count() == 2;
     check->verdict = std::move(verdict);
+    if (!is_kept) checks_.erase(key);
     check->ended.notify();
+    if (!is_kept) co_return;
+    co_await sleep(kVerdictKept, &stop_);
+    std::erase_if(checks_, [&check](const auto& one) { return one.second == check; });
 }
 
 Task<Result<LoginVerdict>> Pool::try_login(LoginKey key, Deadline greeted_by) {

@@ -44,18 +44,37 @@ class LiveProbe final : public ClusterProbe {
         return cql::for_operator(statement, cluster_.options().pool.keyspace_map.get());
     }
 
+    bool is_slow() const override {
+        const auto topology = cluster_.topology();
+        if (!topology) return false;
+        const auto slow = std::ranges::count_if(topology->nodes, [this](const auto& node) {
+            return cluster_.options().pool.link->is_slow(node.endpoint, Shard::here().now());
+        });
+        return 2 * static_cast<std::size_t>(slow) > topology->local_node_count();
+    }
+
     Task<Result<LoginProbe>> log_in(cluster::LoginPtr login, Deadline by) override {
-        AWAIT_VALUE(const auto verdict, cluster_.pool().log_in(login, cluster_.newest_version(), by));
+        constexpr Nanos kAcceptanceKept = Seconds(60);
+        std::erase_if(unlisted_, [&](const auto& one) { return Shard::here().now() - one.second > kAcceptanceKept; });
         LoginProbe probe;
-        probe.is_accepted = verdict.accepted;
-        if (!verdict.accepted) {
-            const auto refusal = sync::answer_of(verdict.frame);
-            if (!refusal && !cluster::refuses_password(verdict.frame)) co_return fail(refusal.error());
+        probe.is_accepted = unlisted_.contains(*login);
+        if (!probe.is_accepted) {
+            AWAIT_VALUE(const auto verdict, cluster_.pool().log_in(login, cluster_.newest_version(), by));
+            probe.is_accepted = verdict.accepted;
+            if (!verdict.accepted) {
+                const auto refusal = sync::answer_of(verdict.frame);
+                if (!refusal && !cluster::refuses_password(verdict.frame)) co_return fail(refusal.error());
+            }
         }
-        if (!verdict.accepted || login->user.empty()) co_return probe;
+        if (!probe.is_accepted || login->user.empty()) co_return probe;
         // Every user may list its own permissions, so the configured user needs no grant for this.
         const auto session = cluster_.session(login);
         auto rights = co_await cluster::read_own_rights(session.get(), login->user, by);
+        if (!rights && (rights.error().code == Errc::timeout || has_code(rights.error(), cql::ErrorCode::overloaded))) {
+            unlisted_.try_emplace(*login, Shard::here().now());
+        } else {
+            unlisted_.erase(*login);
+        }
         if (rights) {
             probe.rights = std::move(rights).value();
         } else if (!has_code(rights.error(), cql::ErrorCode::invalid) &&
@@ -161,6 +180,8 @@ class LiveProbe final : public ClusterProbe {
   private:
     cluster::Cluster& cluster_;
     std::unique_ptr<cluster::Session> session_;
+    /// When the cluster accepted a login whose rights it was too slow to list. Only the listing is repeated.
+    std::map<cluster::Login, SteadyTime> unlisted_;
     OwnRoles own_roles_{cluster_};
     TimeZones zones_;
 };

@@ -53,6 +53,8 @@ class ClusterProbe {
     virtual std::string own_user() const = 0;
     /// Empty if it is not known.
     virtual std::string local_datacenter() const = 0;
+    /// Whether most local nodes respond late. A login that only confirms an earlier result then waits.
+    virtual bool is_slow() const { return false; }
     /// The statement as an operator must run it directly on this cluster.
     virtual std::string for_operator(const std::string& statement) const = 0;
     virtual Task<Result<LoginProbe>> log_in(cluster::LoginPtr login, Deadline by) = 0;

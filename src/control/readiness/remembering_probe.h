@@ -32,6 +32,7 @@ class RememberingProbe final : public ClusterProbe {
     cql::SchemaPtr schema() const override { return cluster_.schema(); }
     std::string own_user() const override { return cluster_.own_user(); }
     std::string local_datacenter() const override { return cluster_.local_datacenter(); }
+    bool is_slow() const override { return cluster_.is_slow(); }
     std::string for_operator(const std::string& statement) const override { return cluster_.for_operator(statement); }
     Task<Result<LoginProbe>> log_in(cluster::LoginPtr login, Deadline by) override;
     Task<Result<LoginProbe>> look_up(std::string user, Deadline by) override;

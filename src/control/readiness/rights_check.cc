@@ -305,6 +305,8 @@ Task<Status> RightsCheck::try_passwords(Side side, const std::vector<proxy::Usag
     std::set<std::uint64_t> compared;
     std::vector<const proxy::UsageRecord::Login*> due;
     std::size_t repeated = 0;
+    const bool is_slow = probes_[static_cast<std::size_t>(side)]->is_slow();
+    const auto due_before = Shard::here().now() - (is_slow ? kAttemptValidity : Nanos(0));
     for (const auto& one : *seen) {
         const auto& [on_source, on_target] = one.logins;
         // The login map has its own password for the other cluster.
@@ -314,7 +316,7 @@ Task<Status> RightsCheck::try_passwords(Side side, const std::vector<proxy::Usag
         compared.insert(one.id);
         const auto last = attempts.find(one.id);
         const bool is_new = last == attempts.end() || last->second.hash != hash;
-        if (is_new || (last->second.due_at <= Shard::here().now() && repeated++ < kLoginsAtOnce)) due.push_back(&one);
+        if (is_new || (last->second.due_at <= due_before && repeated++ < kLoginsAtOnce)) due.push_back(&one);
     }
     std::erase_if(attempts, [&](const auto& one) { return !compared.contains(one.first); });
     while (!due.empty() && known(side).roles.value().checks_passwords) {

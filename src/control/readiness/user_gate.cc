@@ -38,7 +38,7 @@ std::vector<const proxy::Usage::User*> UserGate::due(const std::vector<proxy::Us
         const auto found = accepted_.find(user.id);
         (found != accepted_.end() && missing(user, found->second.probe).empty() ? known : unknown).push_back(&user);
     }
-    if (now < refresh_at_) return unknown;
+    if (now < refresh_at_ || next_.is_slow()) return unknown;
     refresh_at_ = now + kRefreshInterval;
     std::ranges::sort(known, {}, [this](const auto* user) { return accepted_.at(user->id).at; });
     known.resize(std::min(known.size(), kAtOnce));

@@ -64,6 +64,22 @@ TEST(SlowCluster, ALongQueueCausesNoLogin) {
     }
 }
 
+TEST(SlowCluster, TheChecksOfAStandbyLogInToNoSlowCluster) {
+    for (const auto side : routing::kSides) {
+        SlowSource::play([side](SlowSource& source) {
+            succeed(source.scenario().world(), {"roles", "copy"});
+            source.scenario().begin("acme", routing::Phase::shadow_sync);
+            source.read_for(Seconds(30));
+            auto& slow = source.scenario().world().site(side);
+            for (const auto node : slow.members()) slow.cluster().queue_requests(node, Seconds(6));
+            source.read_for(Seconds(10));
+            const auto before = slow.cluster().logins();
+            source.read_for(Seconds(90));
+            EXPECT_EQ(slow.cluster().logins(), before);
+        });
+    }
+}
+
 TEST(SlowCluster, ShedRequestsCloseNoConnection) {
     SlowSource::play([](SlowSource& source) {
         source.queue_on_all_nodes(Seconds(13));
