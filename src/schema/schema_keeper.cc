@@ -117,9 +117,14 @@ Task<void> SchemaKeeper::run(SchemaKeeper* self) {
     const std::array<const Notifier*, 3> notifiers{&self->wake_, &self->context_.cluster(Side::source).changed(),
                                                    &self->context_.cluster(Side::target).changed()};
     Nanos pause{0};
+    Deadline rest_end{};
+    std::uint64_t woken = 0;
     for (std::uint64_t seen = 0; !self->stop_.requested();) {
         const auto by = pause > Nanos(0) ? Deadline::in(Shard::here().clock(), pause) : Deadline::never();
         co_await Notifier::wait_for_any(notifiers, seen, by, &self->stop_);
+        // Another team may keep changing its tables. Only a new pending change ends the rest of a slow cluster.
+        if (!rest_end.passed(Shard::here().now())) co_await self->wake_.wait(woken, rest_end, &self->stop_);
+        woken = self->wake_.version();
         seen = Notifier::version_of(notifiers);
         if (self->stop_.requested()) break;
         const bool owes = self->has_work(Side::source) || self->has_work(Side::target);
@@ -135,7 +140,10 @@ Task<void> SchemaKeeper::run(SchemaKeeper* self) {
             pause = self->options_.first_pause;
             continue;
         }
+        const auto asked_at = Shard::here().now();
         co_await self->see_schemas();
+        if (const auto took = Shard::here().now() - asked_at; took > self->options_.gather)
+            rest_end = Deadline::in(Shard::here().clock(), std::min<Nanos>(3 * took, Seconds(15)));
         bool takes = true;
         // A cluster that was down at the start must be seen once before its pending changes alter it.
         if (!self->options_.continues && (self->seen_[0].empty() || self->seen_[1].empty()))

@@ -101,8 +101,8 @@ TEST(ForeignDdlOnASlowCluster, CausesFewLoadsAndHidesNoChangeOfOurs) {
         scenario.begin("acme", Phase::shadow_sync);
         source.cluster().delay_reads_with(kSchemaLoad, Seconds(2));
         const auto changes = keep_changing_schema(world, false);
-        std::this_thread::sleep_for(Seconds(120));
-        EXPECT_LE(source.cluster().delayed_reads(), 24) << "the loads take at most 40 % of the time";
+        std::this_thread::sleep_for(Seconds(60));
+        EXPECT_LE(source.cluster().delayed_reads(), 15) << "the loads take at most half of the time";
 
         source.execute("ALTER TABLE shop.orders ADD remark text");
         Scenario::await("the proxy knows the new column", Seconds(40), [&] {

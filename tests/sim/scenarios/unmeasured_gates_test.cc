@@ -32,13 +32,15 @@ auto names_no_fault() {
 void prepare_switch(Scenario& scenario) {
     auto& world = scenario.world();
     succeed(world, {"roles", "copy"});
-    scenario.begin("acme", Phase::shadow_sync);
-    scenario.write("acme");
-    succeed(world, {"verify", "acme"});
     for (const auto side : routing::kSides) {
+        world.site(side).cluster().set_build_time({});
         world.site(side).execute("CREATE TABLE shop.labels (tenant_id text PRIMARY KEY, label text)");
         world.site(side).execute("CREATE INDEX by_label ON shop.labels (label)");
     }
+    std::this_thread::sleep_for(Seconds(1));
+    scenario.begin("acme", Phase::shadow_sync);
+    scenario.write("acme");
+    succeed(world, {"verify", "acme"});
 }
 
 /// Runs the command. The cluster answers in time again after `slow_for`.
@@ -63,6 +65,9 @@ TEST_P(UnmeasuredGate, SaysSoAndRunTriesAgain) {
         const auto& gate = GetParam().gate;
         prepare_switch(scenario);
         world.site(Side::target).cluster().delay_reads_with(GetParam().words, kTooSlow);
+        // A change of the schema outdates what Penumbra knows about the index.
+        world.site(Side::target)
+            .execute("CREATE KEYSPACE reports WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}");
         const auto refused = world.command({"switch", "acme", "--to", "target_primary", "-o", "json"}, Seconds(120));
         ASSERT_EQ(refused.status, 1);
         EXPECT_THAT(refused.errors, AllOf(HasSubstr(gate + ": could not be measured"), names_no_fault()));
@@ -72,7 +77,7 @@ TEST_P(UnmeasuredGate, SaysSoAndRunTriesAgain) {
         for (const auto& one : cli::list(report, "gates"))
             EXPECT_EQ(cli::find(one, "measured") == nullptr, cli::truth(one, "passed")) << one;
 
-        const auto run = run_until_fast(world, Side::target, Seconds(100), {"run", "acme"});
+        const auto run = run_until_fast(world, Side::target, Seconds(60), {"run", "acme"});
         EXPECT_TRUE(run.succeeded()) << run.errors;
         EXPECT_THAT(run.errors,
                     AllOf(HasSubstr("waiting: acme: " + gate + ": could not be measured"), names_no_fault()));
@@ -132,7 +137,7 @@ TEST(UnmeasuredGates, AWaveAsksRarelyAndGivesUpUnlessItMustWait) {
         for (const auto* tenant : {"acme", "birch", "cedar"})
             succeed(world, {"migration", "create", tenant, "--tenant", tenant});
         target.delay_reads_with(kClockQuestion, kTooSlow);
-        std::this_thread::sleep_for(Seconds(600));
+        std::this_thread::sleep_for(Seconds(120));
         const auto when_idle = target.delayed_reads();
 
         const auto began = elapsed();
@@ -141,7 +146,7 @@ TEST(UnmeasuredGates, AWaveAsksRarelyAndGivesUpUnlessItMustWait) {
         EXPECT_GE(elapsed() - began, Seconds(600));
         EXPECT_THAT(stopped.errors, AllOf(HasSubstr("stays in source_only: clusters_reachable: could not be measured"),
                                           names_no_fault()));
-        EXPECT_LE(target.delayed_reads(), 2 * when_idle + 40);
+        EXPECT_LE(target.delayed_reads(), 6 * when_idle + 40);
 
         EXPECT_TRUE(run_until_fast(world, Side::target, Seconds(700), {"run", "--all", "--wait"}).succeeded());
     });
