@@ -173,7 +173,7 @@ void Exchange::refuse_for_clock() {
 bool Exchange::serve_here(const Phases& phases) {
     // Any other write gets its timestamp after its waits, so that it is later than what it has waited for.
     const bool may_be_shared = !shard_.fleet()->leads && routing::is_shadowed(request_.phase);
-    if (may_be_shared) assign_timestamp();
+    if (may_be_shared && (request_.parameters.timestamp || !is_dated_by_leader(shard_, request_))) assign_timestamp();
     auto [to, why] = route_in_fleet(shard_, request_, phases);
     if (to == FleetRoute::To::here_with_share && request_.is_read() && pool_.read_share() != 0 &&
         (request_.flags.is_drawn || pool_.shadow_reads().draws(pool_.read_share()))) [[unlikely]] {

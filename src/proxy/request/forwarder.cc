@@ -142,7 +142,9 @@ bool Forwarder::prepare_missing(const cql::FrameView& frame) {
 bool Forwarder::may_repeat() const {
     // Counters and lists would count twice. Conditions, now() and unparsed statements may have another result.
     const auto& traits = request_.traits;
-    return request_.is_read() || (request_.is_write() && traits.mirroring == Mirroring::exact &&
+    // A second leader would give a write without a timestamp another one.
+    const bool is_dated = request_.parameters.timestamp || request_.timestamp;
+    return request_.is_read() || (request_.is_write() && is_dated && traits.mirroring == Mirroring::exact &&
                                   !traits.has_unparsed_piece && !traits.binds_json);
 }
 

@@ -91,6 +91,14 @@ SteadyTime earliest_start(ShardServices& shard, const ClientRequest& request) {
     return std::max(earliest, Shard::here().clock().now() + wait);
 }
 
+bool is_dated_by_leader(ShardServices& shard, const ClientRequest& request) {
+    if (shard.timestamps(routing::Side::source).lead().fastest ==
+        shard.timestamps(routing::Side::target).lead().fastest) [[likely]]
+        return false;
+    const auto is_withheld = [&shard](routing::ScopeId scope) { return shard.share().withholds(scope); };
+    return !shard.holds_share() || std::ranges::any_of(request.scopes, is_withheld);
+}
+
 Micros ballot_resolution(const ShardServices& shard, routing::Side primary) {
     return ServerKinds::of(shard).is_scylla(primary) ? Micros(1) : Micros(Millis(1));
 }

@@ -17,6 +17,10 @@ std::int64_t date_write(ShardServices& shard, const ClientRequest& request);
 /// its partition has now. A write may also wait after a change of its primary.
 SteadyTime earliest_start(ShardServices& shard, const ClientRequest& request);
 
+/// Whether a follower has to leave the timestamp of a shadowed write to its leader. The leader may have changed the
+/// primary, and the other cluster has another time.
+bool is_dated_by_leader(ShardServices& shard, const ClientRequest& request);
+
 /// Cassandra dates a conditional write by whole milliseconds, and ScyllaDB by microseconds.
 Micros ballot_resolution(const ShardServices& shard, routing::Side primary);
 

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 
-#include "fleet/rules.h"
 #include "runtime/shard.h"
 
 namespace penumbra::proxy {
@@ -19,19 +18,16 @@ PrimaryChanges::Change change_between(Timestamps& former, const Timestamps& next
     const Nanos reached = Micros(floor - next.cluster_time());
     const auto now = clock.now();
     if (!is_fleet) return {floor, {}, now + passed};
-    // Each proxy has its own floor, so only the cluster's clock orders their writes. A follower dates writes by the
-    // former primary until it hears of the change.
-    const bool is_skewed = std::chrono::abs(former.lead().fastest - next.lead().fastest) > Millis(2);
-    const auto heard_at = now + (is_skewed ? fleet::kBeat : Nanos(0));
-    return {floor, heard_at + std::clamp(reached, Nanos(0), kLongestPlainWait), heard_at + std::max(passed, Nanos(0))};
+    // Each proxy has its own floor, so only the cluster's clock orders their writes.
+    return {floor, now + std::min(reached, kLongestPlainWait), now + passed};
 }
 
 }  // namespace
 
 void PrimaryChanges::add(const routing::Router& before, const routing::Router& after,
                          std::array<Timestamps, 2>& timestamps, bool is_fleet) {
-    const auto compare = [&](const routing::Route& route) {
-        const auto former = routing::primary_of(before.of_scope(route.scope).route.phase);
+    const auto compare = [&](const routing::Route& route, routing::Phase earlier) {
+        const auto former = routing::primary_of(earlier);
         const auto next = routing::primary_of(route.phase);
         if (former == next) return;
         const auto change = change_between(timestamps[static_cast<std::size_t>(former)],
@@ -39,8 +35,15 @@ void PrimaryChanges::add(const routing::Router& before, const routing::Router& a
         last_ends_at_ = std::max(last_ends_at_, change.conditional_at);
         changes_[route.scope] = change;
     };
-    compare(after.default_route());
-    for (const auto& migration : after.migrations()) compare(migration.route);
+    compare(after.default_route(), before.default_phase());
+    // Both lists are in the order of their ids.
+    auto known = before.migrations().begin();
+    const auto end = before.migrations().end();
+    for (const auto& migration : after.migrations()) {
+        while (known != end && known->route.scope < migration.route.scope) ++known;
+        const bool is_known = known != end && known->route.scope == migration.route.scope;
+        compare(migration.route, is_known ? known->route.phase : before.default_phase());
+    }
 }
 
 PrimaryChanges::Change* PrimaryChanges::find_recent(routing::ScopeId scope) {

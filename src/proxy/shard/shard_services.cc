@@ -46,10 +46,9 @@ ShardServices::ShardServices(ProxyContext& context, routing::RouterPtr router)
 }
 
 void ShardServices::set_router(routing::RouterPtr router) {
-    if (router_ && router->epoch() != router_->epoch()) {
-        epoch_began_ = Shard::here().clock().wall_micros();
-        primary_changes_.add(*router_, *router, timestamps_, fleet_.has_value());
-    }
+    if (router_ && router->epoch() != router_->epoch()) epoch_began_ = Shard::here().clock().wall_micros();
+    // In a fleet, the routes may have a new phase before they have its epoch.
+    if (router_) primary_changes_.add(*router_, *router, timestamps_, fleet_.has_value());
     router_ = std::move(router);
     schemas_ = {context_.clusters[0]->schema(), context_.clusters[1]->schema()};
 }
