@@ -94,9 +94,10 @@ class TypeReader {
 Result<cql::ColumnKind> kind_of(const cql::Row& row) {
     TRY(const auto text, row.text("kind"));
     if (text == "partition_key") return cql::ColumnKind::partition_key;
-    if (text == "clustering") return cql::ColumnKind::clustering;
+    // ScyllaDB still reads the two names of Cassandra 2.
+    if (text == "clustering" || text == "clustering_key") return cql::ColumnKind::clustering;
     if (text == "static") return cql::ColumnKind::static_;
-    if (text == "regular") return cql::ColumnKind::regular;
+    if (text == "regular" || text == "compact_value") return cql::ColumnKind::regular;
     return fail(Errc::unsupported, fmt::format("the kind '{}' is unknown", text));
 }
 

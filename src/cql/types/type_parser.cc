@@ -135,7 +135,7 @@ class TypeParser {
     }
     Failure trouble(const std::string& what) const {
         return fail(Errc::invalid_argument,
-                    "type '" + std::string(text_.substr(0, 200)) + "': " + what + " at " + std::to_string(at_));
+                    "type '" + std::string(text_.substr(0, 80)) + "': " + what + " at " + std::to_string(at_));
     }
 
     std::string_view text_;

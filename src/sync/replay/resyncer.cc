@@ -53,19 +53,22 @@ bool may_renew_marker(const cql::Table& table, const Report& report, const Obser
                                                                                      table.keyspace, table.name}));
 }
 
-/// False if no row of the table can have this key. The write was then for an earlier table of that name, or was
-/// invalid.
-bool fits_key(const cql::Table& table, const Rows& rows) {
-    if (rows.partition_key.empty()) return true;
-    const auto fit = [](const auto& columns, const auto& values) {
-        return std::ranges::equal(columns, values, [](const cql::ColumnDef* column, BytesView value) {
-            return cql::validate(*column->type, value).has_value();
-        });
+/// `odd_value`: at least one kind of server refuses a value of the key for its column.
+enum class KeyFit : std::uint8_t { fits, odd_value, other_columns };
+
+/// A key that does not fit may be of an earlier table of that name.
+KeyFit fit_of_key(const cql::Table& table, const Rows& rows) {
+    if (rows.partition_key.empty()) return KeyFit::fits;
+    const auto partition = table.partition_key();
+    const auto clustering = rows.clustering.empty() ? std::vector<const cql::ColumnDef*>() : table.clustering();
+    const auto parts = cql::split_partition_key(rows.partition_key, partition.size());
+    if (!parts || clustering.size() != rows.clustering.size()) return KeyFit::other_columns;
+    const auto is_valid = [](const cql::ColumnDef* column, BytesView value) {
+        return cql::validate(*column->type, value).has_value();
     };
-    const auto columns = table.partition_key();
-    const auto parts = columns.size() == 1 ? Result<std::vector<BytesView>>(std::vector{BytesView(rows.partition_key)})
-                                           : cql::split_partition_key(rows.partition_key, columns.size());
-    return parts && fit(columns, *parts) && (rows.clustering.empty() || fit(table.clustering(), rows.clustering));
+    const bool fits =
+        std::ranges::equal(partition, *parts, is_valid) && std::ranges::equal(clustering, rows.clustering, is_valid);
+    return fits ? KeyFit::fits : KeyFit::odd_value;
 }
 
 StepOutcome outcome_of_append(const Result<journal::EntryId>& entry) {
@@ -134,23 +137,24 @@ Task<StepOutcome> Resyncer::for_each_table(RunningStep step, TableStep run) {
         // A failover can leave the only copy of a table on the shadow. Its resyncs would block the way back.
         if (table == nullptr && !context_.control.is_changing(primary, rows) && !stands_for_missing_write(*step.queued))
             continue;
-        if (table != nullptr && !fits_key(*table, rows)) {
-            const auto& item = step.item();
-            // A client's DROP has removed the write. After a DROP past the proxy, the key may instead have been encoded
-            // by a stale schema, so the write may be anywhere in the new table.
-            if (run != &Resyncer::compare_rows || item.is_unacknowledged || !stands_for_missing_write(*step.queued) ||
-                context_.control.was_emptied_since(rows, item.entry.appended_at))
-                continue;
-            const Rows whole{rows.keyspace, rows.table, {}};
-            const auto entry = co_await append_resync(&context_.journal, context_.stream(), item.entry.scope, whole);
-            if (!entry) co_return outcome_of_append(entry);
-            continue;
+        const auto& entry = step.item().entry;
+        const auto fit = table != nullptr ? fit_of_key(*table, rows) : KeyFit::fits;
+        // A client's DROP or TRUNCATE has removed the write, and has caused a resync of the whole table.
+        if (fit != KeyFit::fits && context_.control.was_cleared_since(rows, entry.appended_at)) continue;
+        if (fit != KeyFit::other_columns) {
+            auto shape = shape_for_resync(schemas, step.scope->scope, step.scope->tenant_column, rows);
+            if (!shape) co_return await_schema(rows, to_string(shape.error()));
+            const Target target{step, rows, schemas, std::move(shape).value()};
+            last = co_await (this->*run)(&target);
+            if (last.kind == OutcomeKind::done) continue;
+            if (fit == KeyFit::fits || last.kind != OutcomeKind::refused) break;
         }
-        auto shape = shape_for_resync(schemas, step.scope->scope, step.scope->tenant_column, rows);
-        if (!shape) co_return await_schema(rows, to_string(shape.error()));
-        const Target target{step, rows, schemas, std::move(shape).value()};
-        last = co_await (this->*run)(&target);
-        if (last.kind != OutcomeKind::done) break;
+        // The table was replaced past the proxy. A stale schema may have encoded the key of a write to the new table.
+        last = {};
+        if (run != &Resyncer::compare_rows) continue;
+        const Rows whole{rows.keyspace, rows.table, {}};
+        const auto appended = co_await append_resync(&context_.journal, context_.stream(), entry.scope, whole);
+        if (!appended) co_return outcome_of_append(appended);
     }
     co_return last;
 }
