@@ -168,7 +168,7 @@ cql::Schema twins_after_copy(const cql::Schema& from, const cql::Schema& to, con
     // Only its refusal shows whether a server lacks an option that the other one keeps without a column.
     const auto add_unknown = [&](const cql::OptionValues& options, cql::OptionValues& twin) {
         for (const auto& [name, value] : options) {
-            if (cql::ddl::is_known_option(name)) continue;
+            if (!cql::ddl::may_change_reads(name, value)) continue;
             const bool may_have_it = from.is_scylla() == to.is_scylla() && !cql::ddl::stores_option(from, name);
             twin.erase(name);
             if (may_have_it || cql::ddl::stores_option(to, name)) twin.emplace(name, value);

@@ -138,7 +138,7 @@ void add_type(const DataType& type, const Schema& from, const Schema& to, std::s
 void add_unknown_options(const std::string& object, const OptionValues& wanted, const OptionValues& there, Texts& out) {
     for (const auto& [name, value] : wanted) {
         const auto found = there.find(name);
-        if (!is_known_option(name) && (found == there.end() || found->second != value))
+        if (may_change_reads(name, value) && (found == there.end() || found->second != value))
             out.push_back(fmt::format("ALTER {} WITH {} = {}", object, name, value));
     }
 }

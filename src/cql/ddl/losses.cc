@@ -107,11 +107,12 @@ std::vector<Loss> lost_protections(const Table& table, const Table& twin) {
 std::vector<Loss> lost_options(const OptionValues& options, const OptionValues& twin, const OptionValues& defaults) {
     std::vector<Loss> out;
     for (const auto& [name, value] : options) {
-        if (is_known_option(name) || value_there(twin, name) == value || value_there(defaults, name) == value) continue;
-        out.push_back({Loss::Kind::options,
-                       fmt::format("the option {} = {} is {} on the other cluster. Penumbra does not know the option, "
-                                   "so applications may read something else there",
-                                   name, value, value_there(twin, name))});
+        if (!may_change_reads(name, value) || value_there(twin, name) == value || value_there(defaults, name) == value)
+            continue;
+        out.push_back(
+            {Loss::Kind::options,
+             fmt::format("the option {} = {} is {} on the other cluster, so applications may read something else there",
+                         name, value, value_there(twin, name))});
     }
     return out;
 }
@@ -168,7 +169,7 @@ std::vector<Loss> losses_of(const Table& table, const Schema& from, const Schema
     }
     if (twin == nullptr) return out;
     for (const auto& [name, value] : table.options) {
-        if (!is_known_option(name) || name == kEncryption || name == "default_time_to_live") continue;
+        if (may_change_reads(name, value) || name == kEncryption || name == "default_time_to_live") continue;
         const auto difference = compare_option(name, value, *twin, from, to, dialect);
         for (const auto& change : difference.changes)
             out.push_back({Loss::Kind::other, change.what + ": " + change.why});

@@ -19,7 +19,7 @@ namespace {
 /// The system that has introduced an option.
 enum class OptionHome : std::uint8_t { both, cassandra, scylla };
 
-/// An option whose loss changes no result of a read, or that has a gate of its own.
+/// An option whose loss changes no result of a read, or that a gate asks for by name.
 struct KnownOption {
     std::string_view name;
     OptionHome home = OptionHome::both;
@@ -114,8 +114,8 @@ std::vector<std::string> refused_parts(const std::string& name, const OptionMap&
 
 }  // namespace
 
-bool is_known_option(std::string_view name) {
-    return find_known_option(name) != nullptr;
+bool may_change_reads(std::string_view name, std::string_view value) {
+    return find_known_option(name) == nullptr || (name == "synchronous_updates" && value == "true");
 }
 
 bool stores_option(const Schema& schema, std::string_view name) {

@@ -11,8 +11,9 @@
 /// The server's schema tables or its refusal tell which one does.
 namespace penumbra::cql::ddl {
 
-/// Whether Penumbra knows what this option does. Any other option may change what applications read.
-bool is_known_option(std::string_view name);
+/// Whether applications may read something else without this option: it is unknown, or it makes a view synchronous.
+/// Accord and strong consistency do not count, because a gate refuses them on either cluster.
+bool may_change_reads(std::string_view name, std::string_view value);
 
 /// Whether one of the server's schema tables has a column for this option.
 bool stores_option(const Schema& schema, std::string_view name);

@@ -43,7 +43,7 @@ TEST(AcceptedLosses, AnUnknownOptionOrAConstraintRequiresConsent) {
     auto from = to;
     table.options = {{"novel", "1"}, {"auto_repair_enabled", "true"}};
     table.constraints["age"] = "age > 0";
-    view.options["novel"] = "2";
+    view.options["synchronous_updates"] = "true";
     from.add_table(view);
     from.edit_keyspace_options("shop") = {{"wide", "3"}, {"durable_writes", "false"}};
     const auto with = [](const std::vector<std::string>& accepted) { return AcceptedLosses::parse(accepted).value(); };
@@ -59,7 +59,7 @@ TEST(AcceptedLosses, AnUnknownOptionOrAConstraintRequiresConsent) {
     own.options["novel"] = "1";
     from.add_table(own);
     EXPECT_THAT(with({"shop.*=constraints"}).option_problems({&table}, from, to, AcceptedLosses::Way::back),
-                ElementsAre(HasSubstr("novel = 2"), HasSubstr("wide = 3")));
+                ElementsAre(HasSubstr("synchronous_updates = true"), HasSubstr("wide = 3")));
 }
 
 TEST(IndexLosses, AnotherClassAnalyzerOrSimilarityRequiresAcceptance) {

@@ -98,6 +98,8 @@ TEST(UnknownOptions, ALostOptionClosesAGateUntilItIsAccepted) {
         run_through_proxy(scenario, "CREATE TABLE shop.b (tenant_id text PRIMARY KEY) WITH future_option = {'n': '1'}");
         run_through_proxy(scenario, "INSERT INTO shop.b (tenant_id) VALUES ('acme')");
         EXPECT_THAT(printed_by(scenario, {"schema", "report"}), HasSubstr("Unknown property 'future_option'"));
+        std::this_thread::sleep_for(Seconds(15));
+        EXPECT_THAT(printed_by(scenario, {"status"}), HasSubstr("schemas_agree: shop.b: the option future_option"));
         const auto refused = world.command({"run", "acme", "--until", "target_primary"});
         EXPECT_FALSE(refused.succeeded());
         EXPECT_THAT(refused.output + refused.errors, AllOf(HasSubstr("future_option"), HasSubstr("shop.b=options")));
@@ -107,6 +109,22 @@ TEST(UnknownOptions, ALostOptionClosesAGateUntilItIsAccepted) {
         scenario.deployment().launch(proxy, {"--accept-schema-loss", "shop.b=options"});
         std::this_thread::sleep_for(Seconds(15));
         succeed(world, {"run", "acme", "--until", "target_primary"});
+    });
+}
+
+TEST(UnknownOptions, AClientSeesThePrimarysRefusalAfterTheSwitchToo) {
+    Scenario::play({}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        give_release(scenario, Side::source, Release::v5_0);
+        give_release(scenario, Side::target, Release::v4_1);
+        EXPECT_THAT(outcome_for(world, kWriter, "ALTER TABLE shop.orders WITH coment = 'x'"),
+                    HasSubstr("Unknown property 'coment'"));
+        succeed(world, {"migration", "create", "all", "--table", "shop.*"});
+        succeed(world, {"run", "all"});
+        succeed(world, {"complete", "all"});
+        EXPECT_THAT(outcome_for(world, kWriter, "ALTER TABLE shop.orders WITH future_option = {'n': '1'}"),
+                    HasSubstr("Unknown property 'future_option'"));
+        run_through_proxy(scenario, "ALTER TABLE shop.orders WITH allow_auto_snapshot = false AND comment = 'x'");
     });
 }
 

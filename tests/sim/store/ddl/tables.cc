@@ -257,7 +257,9 @@ Status complete_table(const SchemaEdit& edit, Table& table) {
     table.id = edit.context.ids.time_uuid(edit.context.now);
     table.options = default_table_options();
     if (edit.context.has_latest_defaults)
-        table.options["compaction"] = "{'class': 'org.apache.cassandra.db.compaction.UnifiedCompactionStrategy'}";
+        table.options["compaction"] =
+            "{'class': 'org.apache.cassandra.db.compaction.UnifiedCompactionStrategy', "
+            "'max_threshold': '32', 'min_threshold': '4'}";
     table.arrange();
     for (const auto& property : edit.change.properties) {
         if (property.name == "clustering order by") {
