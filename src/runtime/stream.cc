@@ -407,9 +407,11 @@ void Stream::reset() {
 }
 
 bool Stream::is_retransmitting() const {
+    if (blocked() && unsent() > 0) return true;
     tcp_info info{};
     socklen_t size = sizeof info;
-    return getsockopt(fd_, IPPROTO_TCP, TCP_INFO, &info, &size) != 0 || info.tcpi_retransmits > 0;
+    if (getsockopt(fd_, IPPROTO_TCP, TCP_INFO, &info, &size) != 0) return true;
+    return info.tcpi_retransmits > 0 || info.tcpi_backoff > 0;  // The kernel also backs off before a full window.
 }
 
 void Stream::close() {
