@@ -214,6 +214,10 @@ void Cluster::date_by_milliseconds() {
     state_->node_clocks.emplace();
 }
 
+void Cluster::set_clock_lead(Nanos lead) {
+    state_->clock_lead = lead;
+}
+
 void Cluster::spare_record() {
     state_->spares_record = true;
 }

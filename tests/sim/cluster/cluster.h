@@ -121,6 +121,8 @@ class Cluster {
     void spare_record();
     /// Each node dates conditional writes, and writes without a timestamp, by whole milliseconds and its own counter.
     void date_by_milliseconds();
+    /// The clocks of all nodes are this far ahead of the caller's. It dates the statements that need no connection.
+    void set_clock_lead(Nanos lead);
     /// Every node acknowledges a statement that contains `words`, and does not apply it. heal() does not end this.
     void ignore_writes_with(std::string words);
     /// A SELECT that contains `words` runs at once and is answered after `delay`. Other requests do not wait for it.

@@ -159,6 +159,7 @@ void World::skew_clusters(Dice dice) {
         const auto offset = dice.between(Millis(-200), Millis(200));
         history.note(fmt::format("the clock of the {} is off by {:+} ms", to_string(side), offset / Millis(1)));
         for (const auto& host : site(side).hosts()) host.set_clock_offset(offset);
+        site(side).cluster().set_clock_lead(offset);
     }
     has_drifted_node = true;
 }

@@ -109,6 +109,7 @@ struct ClusterState {
     std::int64_t views_lost_at = 0;
     std::string sync_period;  ///< see Cluster::set_sync_period()
     std::int64_t last_timestamp = 0;
+    Nanos clock_lead{0};
     std::optional<NodeClocks> node_clocks;  ///< see Cluster::date_by_milliseconds()
 
     std::vector<Event> events;  ///< only grows; each server remembers how many it has sent

@@ -206,7 +206,10 @@ Reply coordinate(ClusterState& cluster, const WriteRequest& batch, std::string_v
 
 Result<Answer> run_directly(ClusterState& cluster, const Plan& plan) {
     DirectAccess access(cluster);
-    return run(cluster, plan, {.options = {.now = cluster.next_timestamp()}}, access);
+    auto now = cluster.next_timestamp();
+    if (cluster.node_clocks)
+        now = cluster.node_clocks->now(0, cluster.options.clock->wall_micros() + (cluster.clock_lead / Micros(1)));
+    return run(cluster, plan, {.options = {.now = now}}, access);
 }
 
 Result<ResultSet> inspect(ClusterState& cluster, const Plan& plan, std::size_t node, Storage& storage) {
