@@ -117,7 +117,7 @@ Task<void> SchemaKeeper::run(SchemaKeeper* self) {
     const std::array<const Notifier*, 3> notifiers{&self->wake_, &self->context_.cluster(Side::source).changed(),
                                                    &self->context_.cluster(Side::target).changed()};
     Nanos pause{0};
-    Deadline rest_end{};
+    Deadline rest_end{Shard::here().now()};
     std::uint64_t woken = 0;
     for (std::uint64_t seen = 0; !self->stop_.requested();) {
         const auto by = pause > Nanos(0) ? Deadline::in(Shard::here().clock(), pause) : Deadline::never();
