@@ -65,9 +65,10 @@ bool calls_user_function(const Statement& statement, const Term& term) {
     });
 }
 
-bool has_qualified_cast(const Term& term) {
-    return (term.is(TermKind::cast) && term.text.contains('.')) ||
-           std::ranges::any_of(term.elements, has_qualified_cast);
+/// A server names such a cast with the keyspace, also if the statement does not.
+bool may_cast_to_user_type(const Term& term) {
+    return (term.is(TermKind::cast) && !scalar_kind(lowercase_of(term.text))) ||
+           std::ranges::any_of(term.elements, may_cast_to_user_type);
 }
 
 /// Whether the keyspace is the table's whole partition key, so that a server can group by it.
@@ -161,7 +162,7 @@ bool has_names_in_rows(const Statement& statement, std::string_view keyspace) {
     if (statement.kind != StatementKind::select) return false;
     const auto has_qualified_key = [&statement](const Selector& one) {
         return one.alias.empty() &&
-               (calls_user_function(statement, one.expression) || has_qualified_cast(one.expression));
+               (calls_user_function(statement, one.expression) || may_cast_to_user_type(one.expression));
     };
     return is_system_keyspace(statement.table.qualified() ? statement.table.keyspace : keyspace) ||
            (statement.select_json && std::ranges::any_of(statement.selectors, has_qualified_key));

@@ -237,6 +237,12 @@ TEST_P(Renamer, TranslatesTheNamesOfExpressions) {
     EXPECT_EQ(shown(columns(std::string(kThere))), columns("shop"));
 }
 
+TEST_P(Renamer, TranslatesTheJsonKeyOfAnUnqualifiedCast) {
+    sent(query("SELECT JSON (frozen<place>)? FROM shop.t"));
+    EXPECT_EQ(shown(rows({"[json]"}, {R"j({"(frozen<store_of_ours.place>)?": null})j"})),
+              rows({"[json]"}, {R"j({"(frozen<shop.place>)?": null})j"}));
+}
+
 TEST_P(Renamer, TranslatesJsonKeysAlsoWithoutMetadata) {
     Bytes frame;
     encode_prepare(frame, asking(), "SELECT JSON gross(cents), \"Net\"(cents), keyspace_name FROM orders");
