@@ -4,15 +4,16 @@
 #include <utility>
 
 #include "sync/reconcile/resync.h"
+#include "sync/replay/resyncer.h"
 #include "sync/rows/schema_check.h"
 
 namespace penumbra::sync {
 
 namespace {
 
-/// Offers a shadow's rejected writes again if a client has dropped their tables since. The replay then ends them.
-/// Blocks on the disk.
-void retry_writes_of_dropped_tables(const ReplayContext& context) {
+/// Offers a shadow's rejected writes again if a client has dropped their tables since, which ends them, or if their
+/// tables are no longer unreadable. Blocks on the disk.
+void retry_outdated_rejections(const ReplayContext& context) {
     constexpr std::size_t kMostRead = 10'000;
     const Schemas schemas{context.other.schema(), context.own.schema()};
     if (!schemas.from || !schemas.to) return;
@@ -25,8 +26,14 @@ void retry_writes_of_dropped_tables(const ReplayContext& context) {
             return schemas.lack(rows.keyspace, rows.table) &&
                    context.control.was_cleared_since(rows, entry.appended_at);
         };
+        const auto is_readable = [&](const Rows& rows) {
+            const auto* table = schemas.from->table(rows.keyspace, rows.table);
+            return table == nullptr || table->unreadable.empty();
+        };
         const auto rows = rows_of_entry(context.journal, entry);
-        if (!rows.empty() && std::ranges::all_of(rows, is_dropped)) context.journal.retry_set_aside(entry.id);
+        const bool is_outdated = rejected.reason.starts_with(kUnreadableTable) ? std::ranges::all_of(rows, is_readable)
+                                                                               : std::ranges::all_of(rows, is_dropped);
+        if (!rows.empty() && is_outdated) context.journal.retry_set_aside(entry.id);
     }
 }
 
@@ -58,8 +65,11 @@ void FactFinder::see_schemas() {
     for (std::size_t i = 0; i < present.size(); ++i) {
         if (!present[i] || present[i] == schemas_[i]) continue;
         const auto before = std::exchange(schemas_[i], present[i]);
-        const auto is_gone = [&](const cql::Table* table) { return !present[i]->table(table->keyspace, table->name); };
-        if (!before || std::ranges::any_of(before->tables(), is_gone)) retry_writes_of_dropped_tables(context_);
+        const auto is_gone_or_mended = [&](const cql::Table* table) {
+            const auto* successor = present[i]->table(table->keyspace, table->name);
+            return successor == nullptr || successor->unreadable != table->unreadable;
+        };
+        if (!before || std::ranges::any_of(before->tables(), is_gone_or_mended)) retry_outdated_rejections(context_);
         if (!before) continue;
         for (const auto* table : tables_in_scope(*present[i], {}, "")) {
             const auto* earlier = before->table(table->keyspace, table->name);

@@ -137,6 +137,9 @@ Task<StepOutcome> Resyncer::for_each_table(RunningStep step, TableStep run) {
         // A failover can leave the only copy of a table on the shadow. Its resyncs would block the way back.
         if (table == nullptr && !context_.control.is_changing(primary, rows) && !stands_for_missing_write(*step.queued))
             continue;
+        // Waiting would hold up every verify of the migration. FactFinder retries it when the definition changes.
+        if (table != nullptr && !table->unreadable.empty())
+            co_return StepOutcome{OutcomeKind::refused, std::string(kUnreadableTable) + table->unreadable};
         const auto& entry = step.item().entry;
         const auto fit = table != nullptr ? fit_of_key(*table, rows) : KeyFit::fits;
         // A client's DROP or TRUNCATE has removed the write, and has caused a resync of the whole table.

@@ -12,6 +12,9 @@
 
 namespace penumbra::sync {
 
+/// Begins the reason of a resync that was rejected because of cql::Table::unreadable.
+inline constexpr std::string_view kUnreadableTable = "unreadable table: ";
+
 /// Runs the steps of a resync. It writes only what it has read from the primary, as a repair. One shard.
 class Resyncer {
   public:

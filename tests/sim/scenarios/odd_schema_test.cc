@@ -125,11 +125,15 @@ TEST(OddSchema, AShadowedTableRefusesWritesAndCompleteUntilItsColumnIsDropped) {
         odd.run("INSERT INTO shop.deep (tenant_id, n) VALUES ('birch', 1)");
         scenario.write("acme");
         std::this_thread::sleep_for(Seconds(60));
-        EXPECT_THAT(odd.refusal_of({"complete", "acme"}), HasSubstr("shop.deep"));
+        EXPECT_NE(odd.refusal_of({"complete", "acme"}), "");
+        EXPECT_THAT(odd.refusal_of({"verify", "acme"}), HasSubstr("shop.deep"));
+        EXPECT_THAT(odd.output_of({"rejected", "list", "acme"}), HasSubstr("cannot read the column v of shop.deep"));
 
         odd.run("ALTER TABLE shop.deep DROP v");
         odd.run(insert);
-        Scenario::await("complete", Seconds(300), [&] { return world.command({"complete", "acme"}).succeeded(); });
+        std::this_thread::sleep_for(Seconds(60));
+        EXPECT_EQ(scenario.migration("acme").rejected, 0);
+        succeed(world, {"complete", "acme"});
         scenario.expect_nothing_lost("acme");
     });
 }
