@@ -167,7 +167,8 @@ std::string create_view(const Table& view) {
 }
 
 bool has_default_index_class(const Schema& schema) {
-    return schema.table("system_schema", "column_masks") != nullptr;  // Both came with the same release.
+    // Both came with the same release.
+    return !schema.is_scylla() && schema.table("system_schema", "column_masks") != nullptr;
 }
 
 std::string create_index(const Table& table, const Index& index, bool names_class) {
