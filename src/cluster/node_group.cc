@@ -42,6 +42,13 @@ std::vector<Connection*> pointers_to(const std::vector<std::unique_ptr<Connectio
     return pointers;
 }
 
+void report_return(const Pool& pool, Log& log, const Endpoint& node, SteadyTime down_since) {
+    pool.options().link->count_node_change();
+    const auto seconds = std::chrono::round<Seconds>(Shard::here().now() - down_since).count();
+    log.info("a node is up again",
+             {kv("cluster", pool.options().cluster), kv("node", node), kv("after_seconds", seconds)});
+}
+
 }  // namespace
 
 NodeGroup::NodeGroup(Pool& pool, Endpoint node, const GroupKey& key, bool is_narrow)
@@ -282,15 +289,10 @@ void NodeGroup::keep(std::unique_ptr<Connection> connection, std::int32_t wanted
     failures_ = 0;
     misses_ = 0;
     retry_at_ = SteadyTime::min();
-    if (down_since_) {
-        pool_.options().link->count_node_change();
-        const auto seconds = std::chrono::round<Seconds>(Shard::here().now() - *std::exchange(down_since_, {})).count();
-        log_.info("a node is up again",
-                  {kv("cluster", pool_.options().cluster), kv("node", node_), kv("after_seconds", seconds)});
-    }
+    if (down_since_) report_return(pool_, log_, node_, *std::exchange(down_since_, {}));
     auto* made = connection.get();
     connections_.push_back(std::move(connection));
-    if (connections_.size() == 1) pool_.node_reached().notify();
+    pool_.node_reached().notify();
     if (const auto& says = made->supported().sharding) {
         learn_sharding(*says);
         if (connections_.size() == 1) chances_left_ = 2 * std::size_t{says->shards};
@@ -456,7 +458,12 @@ void NodeGroup::on_silent(Connection&) {
 
 void NodeGroup::on_suspended(const Error& why) {
     last_error_ = why;
-    if (!is_up()) fail_waiting(why);
+    if (is_up()) return;
+    if (!down_since_) down_since_ = Shard::here().now();
+    log_.limited(lost_limit_, Shard::here().now())
+        .warn("a node is silent; its connections stay open",
+              {kv("cluster", pool_.options().cluster), kv("node", node_)});
+    fail_waiting(why);
 }
 
 void NodeGroup::suspend(const Error& why) {
@@ -479,6 +486,10 @@ void NodeGroup::on_stall(bool is_stalled) {
 }
 
 void NodeGroup::on_capacity(Connection&) {
+    if (down_since_) {  // A suspended connection has resumed.
+        report_return(pool_, log_, node_, *std::exchange(down_since_, {}));
+        pool_.node_reached().notify();
+    }
     if (closed_to_new_) fewer_in_flight_.notify();
     drain_waiting();
 }
