@@ -617,7 +617,7 @@ TEST(Sample, AnIncompleteSampleCostsARolloutNoVerify) {
         const auto last_job = JobView::last_id(scenario.deployment());
         stock.target().cluster().refuse_statements_with("DISTINCT");
         const auto result = scenario.world().command({"run", "acme"});
-        EXPECT_THAT(result.output + result.errors, HasSubstr("incomplete"));
+        EXPECT_THAT(result.output + result.errors, HasSubstr("a sample of the rows cannot be checked"));
         EXPECT_EQ(JobView::last_id(scenario.deployment()), last_job);
     });
 }
