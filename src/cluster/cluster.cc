@@ -215,6 +215,9 @@ Task<void> Cluster::follow_events() {
                 .warn(message, {kv("cluster", name()), kv("error", loaded.error().what)});
         return !loaded;
     };
+    // The first events of the queue wait for a load that begins after `batch_at`. Later ones must not postpone them.
+    std::ptrdiff_t batch = 0;
+    SteadyTime batch_at;
     for (bool retries_topology = false, retries_schema = false; is_up();) {
         wake_ = {};
         auto due = retries_topology || retries_schema ? Deadline::in(control_.clock(), kRetryAfter) : Deadline::never();
@@ -232,13 +235,19 @@ Task<void> Cluster::follow_events() {
             // The schema carries the features, and no schema event follows an upgrade or a rollback.
             if (schema()->features() != topology()->features) {
                 retries_schema = true;
-                schema_event_at_ = control_.clock().now();
+                batch_at = schema_event_at_ = control_.clock().now();
             }
         }
-        if (schemas_.is_resting(schema_event_at_)) continue;
-        const auto events = std::exchange(schema_events_, {});
+        if (batch == 0 || control_.clock().now() >= schemas_.rests_until()) {
+            batch = std::ssize(schema_events_);
+            batch_at = schema_event_at_;
+        }
+        if (schemas_.is_resting(batch_at)) continue;
+        const auto batch_end = schema_events_.begin() + std::exchange(batch, 0);
+        const std::vector<Bytes> events(schema_events_.begin(), batch_end);
+        schema_events_.erase(schema_events_.begin(), batch_end);
         if (events.empty() && !retries_schema) continue;
-        const auto refreshed = co_await schemas_.refresh_after(schema_event_at_);
+        const auto refreshed = co_await schemas_.refresh_after(batch_at);
         retries_schema = must_retry("cannot load the schema", refreshed);
         if (!on_schema_event_) continue;
         for (const auto& event : events) on_schema_event_(event);

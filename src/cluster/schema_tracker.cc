@@ -76,14 +76,16 @@ Task<Result<cql::SchemaPtr>> SchemaTracker::look(SteadyTime when, Deadline by) {
     // What is being loaded counts as known only once the listeners have it.
     co_await end_of_load();
     const auto patience = Deadline::in(control_.clock(), kDisagreementPatience).or_sooner(by);
-    for (std::optional<cql::Uuid> first;;) {
+    for (std::optional<SchemaVersions> first;;) {
         if (auto seen = schema_if_seen(when)) co_return seen;
         const auto began = control_.clock().now();
         AWAIT_VALUE(const auto versions, source_.read_schema_versions());
         remember(versions.here);
-        if (!first) first = versions.here;
-        // While changes keep coming, the nodes never agree. One that takes a later change has got the earlier ones.
-        if (versions.here == *first && may_be_behind(versions)) {
+        if (!first) first = versions;
+        std::erase_if(first->all, [&versions](const cql::Uuid& version) { return !versions.all.contains(version); });
+        // While changes keep coming, the nodes never agree. The wait then ends when this node has moved on, and so have
+        // the peers that seemed ahead of it.
+        if (may_be_behind(versions.here == first->here ? versions : *first)) {
             if (stop_.requested()) co_return fail(Errc::cancelled, "stopped");
             if (!patience.passed(control_.clock().now())) {
                 co_await sleep(kAgreementLook, &stop_);

@@ -252,6 +252,15 @@ TEST_F(ClusterTest, TheSchemaOfAMomentIsThatOfAllNodesAndLoadedOnlyIfItChanged) 
     later = seen(Clock::system().now());
     ASSERT_TRUE(later) << later.error().what;
     EXPECT_NE(later.value()->table("app", "newer"), nullptr);
+
+    // The other node lacks two changes, and takes one at a time.
+    add(*nodes[1], "third");
+    add(*nodes[1], "fourth");
+    loop.on([&] { loop.shard().call_in(100ms, [&] { add(*nodes[0], "third"); }); });
+    loop.on([&] { loop.shard().call_in(400ms, [&] { add(*nodes[0], "fourth"); }); });
+    later = seen(Clock::system().now());
+    ASSERT_TRUE(later) << later.error().what;
+    EXPECT_NE(later.value()->table("app", "fourth"), nullptr);
 }
 
 TEST_F(ClusterTest, ATableThatIsBeingDroppedIsSeenBeforeTheVersionChanges) {
