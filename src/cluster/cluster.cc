@@ -165,9 +165,16 @@ Task<void> Cluster::watch(Cluster* self) {
     Nanos pause = 200ms;
     LogLimit limit(std::chrono::minutes(1));
     std::optional<SteadyTime> away_since;
+    int slow_loads = 0;
     while (!self->stop_.requested()) {
         const auto password = self->password_changed_.version();
         auto loaded = co_await self->connect_and_load();
+        constexpr int kMostSlowLoads = 3;
+        slow_loads = !loaded && self->connection_.is_open() ? slow_loads + 1 : 0;
+        if (const auto known = self->topology(); slow_loads >= kMostSlowLoads && (!known || known->nodes.size() > 1)) {
+            self->connection_.drop();  // Another node may be quicker.
+            slow_loads = 0;
+        }
         if (!loaded) {
             if (self->stop_.requested()) break;
             if (!away_since) away_since = self->control_.now();

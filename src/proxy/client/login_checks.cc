@@ -133,6 +133,31 @@ Task<bool> is_outdated(ShardServices* shard, cluster::LoginPtr login, cql::Proto
     }
 }
 
+Task<Result<cluster::LoginVerdict>> await_late_verdict(cluster::Pool* pool, cluster::LoginPtr login,
+                                                       cql::ProtocolVersion version, const Gate* tasks) {
+    const auto& clock = Shard::here().clock();
+    const auto by = Deadline::in(clock, pool->options().login_timeout);
+    while (pool->is_checking_logins() && !tasks->is_closed() && !by.passed(clock.now())) {
+        auto verdict = co_await pool->log_in(login, version, Deadline::in(clock, Seconds(1)));
+        if (verdict || verdict.error().code != Errc::timeout) co_return verdict;
+    }
+    co_return fail(Errc::timeout, "the cluster did not respond to a login");
+}
+
+namespace {
+
+/// New clients share connections while `side` is too slow for a verdict. A late refusal ends that.
+Task<void> follow_late_refusal(ShardServices* shard, routing::Side side, cluster::LoginPtr login,
+                               cql::ProtocolVersion version) {
+    const auto there = shard->login_policy().login_on(side, login);
+    const auto verdict = co_await await_late_verdict(&shard->pool(side), there, version, &shard->tasks());
+    if (!verdict || !cluster::refuses_password(verdict.value().frame)) co_return;
+    // The later time lets it replace what was decided without a verdict.
+    shard->logins().generations.refused(*login, true, Shard::here().now() + LoginGenerations::kValidity);
+}
+
+}  // namespace
+
 Task<std::uint32_t> choose_generation(ShardServices* shard, routing::Side side, cluster::LoginPtr login,
                                       cql::ProtocolVersion version) {
     const auto other = routing::other(side);
@@ -158,6 +183,9 @@ Task<std::uint32_t> choose_generation(ShardServices* shard, routing::Side side, 
     if (verdict == LoginTrials::Verdict::accepted) {
         generations.accepted(*login, Shard::here().now());
     } else {
+        const bool is_late = verdict == LoginTrials::Verdict::unknown && by.passed(Shard::here().clock().now());
+        if (is_late && !generations.is_checked(*login, Shard::here().now()))
+            shard->tasks().spawn(follow_late_refusal(shard, other, login, version));
         // While the cluster is too slow for a verdict, all new clients share one new generation and its logins.
         generations.refused(*login, is_connected && verdict == LoginTrials::Verdict::refused, Shard::here().now());
     }

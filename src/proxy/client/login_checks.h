@@ -46,6 +46,11 @@ Task<Result<std::unique_ptr<cluster::LoginAttempt>>> begin_login(ShardServices* 
 /// Whether the cluster that checks the passwords now refuses a login that it has accepted earlier.
 Task<bool> is_outdated(ShardServices* shard, cluster::LoginPtr login, cql::ProtocolVersion version);
 
+/// After Pool::log_in() has timed out: waits for the verdict of the check that goes on. It ends within a second after
+/// `tasks` has closed.
+Task<Result<cluster::LoginVerdict>> await_late_verdict(cluster::Pool* pool, cluster::LoginPtr login,
+                                                       cql::ProtocolVersion version, const Gate* tasks);
+
 /// The generation for a client whose login is valid on `side`: see LoginGenerations. The other cluster is asked if the
 /// client would otherwise get connections that have logged in there earlier.
 Task<std::uint32_t> choose_generation(ShardServices* shard, routing::Side side, cluster::LoginPtr login,

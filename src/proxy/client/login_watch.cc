@@ -5,6 +5,7 @@
 
 #include "cluster/stored_roles.h"
 #include "proxy/client/cidr_rules.h"
+#include "proxy/client/login_checks.h"
 
 namespace penumbra::proxy {
 
@@ -14,6 +15,20 @@ constexpr Nanos kPauseAfterRefusal = Seconds(60);
 
 Deadline round_deadline() {
     return Deadline::in(Shard::here().clock(), Seconds(2));
+}
+
+void apply_verdict(LoginVerifiers& verifiers, cluster::LoginPtr login, const Result<cluster::LoginVerdict>& verdict) {
+    if (verdict && verdict.value().accepted) {
+        verifiers.confirm(std::move(login));
+    } else if (verdict && cluster::refuses_password(verdict.value().frame)) {
+        verifiers.refused(*login);
+    }
+}
+
+Task<void> apply_late_verdict(LoginVerifiers* verifiers, cluster::Cluster* server, cluster::LoginPtr login,
+                              const Gate* tasks) {
+    const auto verdict = co_await await_late_verdict(&server->pool(), login, server->newest_version(), tasks);
+    apply_verdict(*verifiers, std::move(login), verdict);
 }
 
 }  // namespace
@@ -107,10 +122,10 @@ Task<void> LoginWatch::review_verifiers(std::size_t most) {
 Task<Unit> LoginWatch::check_login(cluster::LoginPtr login) {
     auto& cluster = context_.cluster(login_side_);
     const auto verdict = co_await cluster.pool().log_in(login, cluster.newest_version(), round_deadline());
-    if (verdict && verdict.value().accepted) {
-        verifiers_.confirm(std::move(login));
-    } else if (verdict && cluster::refuses_password(verdict.value().frame)) {
-        verifiers_.refused(*login);
+    if (!verdict && verdict.error().code == Errc::timeout) {
+        gate_.spawn(apply_late_verdict(&verifiers_, &cluster, std::move(login), &gate_));
+    } else {
+        apply_verdict(verifiers_, std::move(login), verdict);
     }
     co_return Unit{};
 }
