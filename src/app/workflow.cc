@@ -92,6 +92,7 @@ void Workflow::apply_settings() {
     // The server has checked the setting.
     const auto accepted = schema::AcceptedLosses::parse(settings_.accept_schema_loss()).value();
     coordinator_->schema_adjuster().configure(settings_.defer_indexes(), accepted);
+    readiness_->accept(accepted);
     if (schema_copy_) schema_copy_->accept(accepted);
 }
 

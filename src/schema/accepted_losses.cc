@@ -13,8 +13,8 @@
 namespace penumbra::schema {
 
 Result<AcceptedLosses> AcceptedLosses::parse(std::span<const std::string> texts) {
-    constexpr std::array kKinds{kMasks, kEncryption,  kRowTtl,  kIndex,      kTrigger,
-                                kCdc,   kVectorIndex, kOptions, kConstraints};
+    constexpr std::array kKinds{kMasks, kEncryption,  kRowTtl,  kIndex,       kTrigger,
+                                kCdc,   kVectorIndex, kOptions, kConstraints, kTimeZone};
     AcceptedLosses accepted;
     for (const std::string_view text : texts) {
         const auto equals = text.rfind('=');

@@ -18,7 +18,7 @@ class AcceptedLosses {
   public:
     static constexpr std::string_view kMasks = "masks", kEncryption = "encryption", kRowTtl = "row-ttl", kCdc = "cdc",
                                       kVectorIndex = "vector-index", kIndex = "index", kTrigger = "trigger",
-                                      kOptions = "options", kConstraints = "constraints";
+                                      kOptions = "options", kConstraints = "constraints", kTimeZone = "time-zone";
 
     /// From texts such as "shop.*=masks".
     static Result<AcceptedLosses> parse(std::span<const std::string> texts);

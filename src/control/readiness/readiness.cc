@@ -30,9 +30,10 @@ Task<GateResult> Readiness::judge_new_rights(routing::Side next_primary, std::se
 
 Task<GateResult> Readiness::judge_time_zones(std::set<proxy::UsedTable> tables, Deadline by) {
     const auto schema = target_->schema();
-    const auto has_timestamps = [&schema](const proxy::UsedTable& name) {
+    const auto has_timestamps = [&](const proxy::UsedTable& name) {
         const auto* table = schema ? schema->table(name.first, name.second) : nullptr;
-        return table != nullptr && proxy::has_timestamps(*table);
+        return table != nullptr && proxy::has_timestamps(*table) &&
+               !accepted_.contains(*table, schema::AcceptedLosses::kTimeZone);
     };
     if (std::ranges::none_of(tables, has_timestamps)) co_return GateResult{MoveGate::statements_ready, true, {}};
     std::vector<Task<Result<TimeZones>>> reads;

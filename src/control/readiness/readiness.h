@@ -14,6 +14,7 @@
 #include "control/readiness/user_gate.h"
 #include "control/roles/role_copy.h"
 #include "proxy/client/client_identity.h"
+#include "schema/accepted_losses.h"
 #include "sync/jobs/write_samples.h"
 
 namespace penumbra::control {
@@ -40,6 +41,7 @@ class Readiness {
     RoleCopy::Knowledge role_knowledge(Nanos timeout);
 
     void set_logins(proxy::LoginPolicy logins) { logins_ = std::move(logins); }
+    void accept(schema::AcceptedLosses accepted) { accepted_ = std::move(accepted); }
     /// The setting usage-window.
     void set_window(Nanos window) { window_ = window; }
     Nanos window() const { return window_; }
@@ -88,6 +90,7 @@ class Readiness {
     Gates to_target_{routing::Side::target, of_target_, of_source_};
     RightsCheck rights_{usage_, {&of_source_, &of_target_}, logins_};
     std::shared_ptr<sync::WriteSamples> samples_;
+    schema::AcceptedLosses accepted_;
     Nanos window_ = Seconds(86400);
 };
 

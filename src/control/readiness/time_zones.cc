@@ -26,6 +26,7 @@ namespace {
 constexpr std::array kZoneYears{2030, 2024, 2018, 2012, 2005, 1995};
 constexpr std::array kZoneDays{std::chrono::January / 15, std::chrono::July / 15, std::chrono::March / 20,
                                std::chrono::November / 1};
+constexpr std::size_t kZoneCount = kZoneYears.size() * kZoneDays.size();
 
 std::chrono::year_month_day zone_day(std::size_t index) {
     return std::chrono::year(kZoneYears.at(index / kZoneDays.size())) / kZoneDays.at(index % kZoneDays.size());
@@ -47,13 +48,14 @@ std::int64_t offset_at_noon(std::size_t index, std::int64_t millis) {
     return Seconds(noon.time_since_epoch()).count() - millis / 1000;
 }
 
-/// Cassandra 3.0 and older releases of ScyllaDB take a literal only in WHERE. They show its value in the error of a
-/// conversion that cannot succeed.
-Task<Result<TimeZone>> read_zone_from_errors(cluster::Session* session, Endpoint node, Deadline by) {
+/// Cassandra 3.0 and ScyllaDB take a literal only in WHERE. They show its value in the error of a
+/// conversion that cannot succeed. Each day takes a request, so one year is enough to confirm a `known` zone.
+Task<Result<TimeZone>> read_zone_from_errors(cluster::Session* session, Endpoint node, TimeZone known, Deadline by) {
     constexpr std::string_view kBefore = "value 0x";
     std::vector<Task<Result<cql::Rows>>> reads;
-    reads.reserve(kZoneDays.size());
-    for (std::size_t index = 0; index < kZoneDays.size(); ++index) {
+    const auto days = known.size() == kZoneCount ? kZoneDays.size() : kZoneCount;
+    reads.reserve(days);
+    for (std::size_t index = 0; index < days; ++index) {
         auto select =
             fmt::format("SELECT key FROM system.local WHERE key = blobAsText(intAsBlob(blobAsInt(bigintAsBlob({}))))",
                         noon_term(index));
@@ -72,18 +74,18 @@ Task<Result<TimeZone>> read_zone_from_errors(cluster::Session* session, Endpoint
             co_return fail(rows.error());
         zone.push_back(offset_at_noon(zone.size(), millis));
     }
-    co_return zone;
+    co_return std::ranges::mismatch(zone, known).in1 == zone.end() ? known : zone;
 }
 
-Task<Result<TimeZone>> read_zone(cluster::Session* session, Endpoint node, Deadline by) {
-    std::vector<std::string> terms(kZoneYears.size() * kZoneDays.size());
+Task<Result<TimeZone>> read_zone(cluster::Session* session, Endpoint node, TimeZone known, Deadline by) {
+    std::vector<std::string> terms(kZoneCount);
     for (std::size_t index = 0; index < terms.size(); ++index) terms[index] = noon_term(index);
     auto select = fmt::format("SELECT {} FROM system.local WHERE key = 'local'", fmt::join(terms, ", "));
     auto read = co_await cluster::read_on_node(session, node, std::move(select), by);
     if (!read &&
         (has_code(read.error(), cql::ErrorCode::syntax_error) || has_code(read.error(), cql::ErrorCode::invalid) ||
          has_code(read.error(), cql::ErrorCode::server_error)))
-        co_return co_await read_zone_from_errors(session, node, by);
+        co_return co_await read_zone_from_errors(session, node, std::move(known), by);
     CO_TRY(const auto rows, std::move(read));
     if (rows.empty() || rows.columns().size() != terms.size())
         co_return fail(Errc::malformed, "system.local gave an unexpected result");
@@ -126,7 +128,10 @@ Task<Result<TimeZones>> read_time_zones(cluster::Session* session, TimeZones kno
     const auto nodes = session->all_nodes();
     std::vector<Task<Result<TimeZone>>> reads;
     reads.reserve(nodes.size());
-    for (const auto& node : nodes) reads.push_back(read_zone(session, node, by));
+    for (const auto& node : nodes) {
+        const auto earlier = known.find(to_string(node));
+        reads.push_back(read_zone(session, node, earlier == known.end() ? TimeZone() : earlier->second, by));
+    }
     const auto answers = co_await when_all(std::move(reads));
     TimeZones zones;
     for (std::size_t i = 0; i < answers.size(); ++i) {
@@ -151,7 +156,8 @@ GateResult time_zones_gate(const Result<TimeZones>& source, const Result<TimeZon
     return {MoveGate::statements_ready, false,
             problem +
                 ". A date or time without a zone would find and write other rows. Restart the nodes in one time "
-                "zone: -Duser.timezone for Cassandra, TZ for ScyllaDB",
+                "zone: -Duser.timezone for Cassandra, TZ for ScyllaDB. If the applications bind each time or give it a "
+                "zone, add KEYSPACE.*=time-zone to the setting accept-schema-loss",
             Remedy::in_detail};
 }
 

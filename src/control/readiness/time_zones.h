@@ -12,8 +12,8 @@
 /// A node reads a time without a zone, such as '2024-05-01', in the zone of its own process.
 namespace penumbra::control {
 
-/// A node's distance from UTC in seconds, on each of a fixed list of days. A server that takes no literal in a selector
-/// gives only the first few.
+/// A node's distance from UTC in seconds, on each of a fixed list of days. A zone that has just changed may
+/// have only the first few.
 using TimeZone = std::vector<std::int64_t>;
 /// By the node's address.
 using TimeZones = std::map<std::string, TimeZone>;

@@ -62,6 +62,25 @@ TEST(SameAnswers, OneNodeInAnotherTimeZoneClosesTheGate) {
     }
 }
 
+TEST(SameAnswers, AnOperatorCanStateThatEachTimeHasAZone) {
+    Scenario::play({}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        world.site(Side::target).cluster().set_time_zone(0, std::chrono::hours(9));
+        scenario.begin("acme", Phase::shadow_sync);
+        const auto table = scenario.partition("acme").table().full_name();
+        EXPECT_EQ(printed_answer(world, "ALTER TABLE " + table + " ADD day timestamp"), "");
+        const auto refused = world.command({"run", "acme", "--until", "target_primary"});
+        EXPECT_FALSE(refused.succeeded());
+        EXPECT_THAT(refused.output + refused.errors, HasSubstr("=time-zone"));
+
+        auto& proxy = scenario.deployment().proxies().front();
+        ASSERT_TRUE(scenario.deployment().stop(proxy));
+        scenario.deployment().launch(proxy, {"--accept-schema-loss", table + "=time-zone"});
+        Scenario::await("the proxy serves", Seconds(30), [&] { return world.command({"status"}).succeeded(); });
+        succeed(world, {"run", "acme", "--until", "target_primary"});
+    });
+}
+
 TEST(SameAnswers, ACountOfKeyspacesSurvivesAFailoverWithOtherNames) {
     Scenario::play({"renamed_keyspaces"}, [](Scenario& scenario) {
         auto& world = scenario.world();
