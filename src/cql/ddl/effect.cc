@@ -89,6 +89,13 @@ std::string target_of(const Statement& statement) {
     return index_target(target);
 }
 
+/// Whether the server has named it: TABLE_COLUMN_idx, and a number if that name was taken.
+bool has_generated_name(const Table& table, const Index& index) {
+    const auto suffix = index.name.rfind("_idx");
+    return index.name.starts_with(table.name + "_") && suffix != std::string::npos &&
+           index.name.find_first_not_of("_0123456789", suffix + 4) == std::string::npos;
+}
+
 Effect there_if(bool condition) {
     return condition ? Effect::there : Effect::missing;
 }
@@ -102,10 +109,10 @@ const Index* index_of(const Statement& statement, std::string_view keyspace, con
     for (const auto* table : schema.tables()) {
         if (table->keyspace != keyspace) continue;
         for (const auto& index : table->indexes) {
-            // A server numbers the later indexes of a column, so the last one is the newest.
-            if (name ? index.name == name.name
-                     : table->name == statement.table.name && index.target == target_of(statement))
-                found = &index;
+            if (name && index.name == name.name) return &index;
+            if (name || table->name != statement.table.name || index.target != target_of(statement)) continue;
+            // A server numbers the indexes that it names, so the last of those is the newest.
+            if (found == nullptr || has_generated_name(*table, index)) found = &index;
         }
     }
     return found;

@@ -112,6 +112,15 @@ std::vector<std::string> refused_parts(const std::string& name, const OptionMap&
     return parts;
 }
 
+/// Whether an error in lower case says that the server lacks a sub-option or the size-tiered name, and not that a value
+/// is wrong.
+bool says_part_is_lacking(std::string_view error) {
+    constexpr auto kPhrases =
+        std::to_array<std::string_view>({"not understood by", "invalid compaction strategy options",
+                                         "unknown compression option", "sizetieredcompactionstrategy is deprecated"});
+    return std::ranges::any_of(kPhrases, [error](std::string_view phrase) { return error.contains(phrase); });
+}
+
 }  // namespace
 
 bool may_change_reads(std::string_view name, std::string_view value) {
@@ -161,8 +170,9 @@ bool learn_from_refusal(std::string_view sent, std::string_view error, Options& 
         if (is_named && (known != nullptr || !options.is_first_cluster)) whole.push_back(name);
         const auto map = OptionMap::from(sent, property.value);
         const bool is_tuning = is_among(name, {"compaction", "compression", "caching"});
-        if (map && (is_tuning || (name == "options" && !options.is_first_cluster)))
-            std::ranges::move(refused_parts(name, *map, said), std::back_inserter(parts));
+        const bool may_lose_parts =
+            options.is_first_cluster ? is_tuning && says_part_is_lacking(said) : is_tuning || name == "options";
+        if (map && may_lose_parts) std::ranges::move(refused_parts(name, *map, said), std::back_inserter(parts));
     }
     const auto before = options.refused.size();
     for (auto& name : whole.empty() ? parts : whole) options.refused.try_emplace(std::move(name), error);

@@ -365,8 +365,9 @@ void Work::create_keyspace() {
 /// Cassandra 5.0 takes the class of an index without USING from its cassandra.yaml.
 void Work::name_index_class(std::size_t behind_columns) {
     if (!options_.origin || !to_.cassandra_since(5, 0) || behind_columns > size()) return;
-    const auto* index = index_of(s_, options_.keyspace, *options_.origin);
-    if (index == nullptr && has_default_index_class(*options_.origin)) return;
+    const bool has_choice = has_default_index_class(*options_.origin);
+    const auto* index = has_choice ? index_of(s_, options_.keyspace, *options_.origin) : nullptr;
+    if (index == nullptr && has_choice) return;
     const auto* table = table_of(s_, options_);
     const auto first = at(s_.table.range.end) + 1;
     const auto* indexed = table != nullptr && is_name(first) ? table->column(decoded(first)) : nullptr;

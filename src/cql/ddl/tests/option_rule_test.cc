@@ -73,6 +73,39 @@ TEST(OptionRule, AnotherRefusalStaysAFailure) {
               "nothing");
 }
 
+TEST(OptionRule, AClientsWrongValueFailsOnTheFirstCluster) {
+    Options first;
+    first.is_first_cluster = true;
+    const std::string alter = "ALTER TABLE t WITH compaction = {'class': '";
+    EXPECT_EQ(sent_after(alter + "Leveld'}", kCassandra5, {"Unable to find compaction strategy class 'Leveld'"}, first),
+              "fails");
+    EXPECT_EQ(sent_after(alter + "Windows', 'unit': 'WEEKS'}", kCassandra5, {"WEEKS is not valid for unit"}, first),
+              "fails");
+    EXPECT_EQ(sent_after(alter + "Windows', 'unit': 'DAYS'}", kCassandra5,
+                         {"Properties specified [unit] are not understood by Windows"}, first),
+              alter + "Windows'}");
+    EXPECT_EQ(sent_after(alter + "SizeTieredCompactionStrategy'}", kAnyScylla,
+                         {"SizeTieredCompactionStrategy is deprecated and is now an alias"}, first),
+              alter + "IncrementalCompactionStrategy'}");
+}
+
+TEST(OptionRule, AnUnnamedIndexTakesNoClassFromAnotherOne) {
+    const std::string create = "CREATE INDEX ON k.t (v)";
+    Table table{"k", "t"};
+    table.indexes = {{"t_v_sasi", "v", "SASIIndex", {}}};
+    const auto older = std::make_shared<Schema>();
+    older->add_table(table);
+    Options options;
+    options.origin = older;
+    EXPECT_EQ(sent_after(create, kCassandra5, {}, options), create + " USING 'legacy_local_table'");
+
+    table.indexes.insert(table.indexes.begin(), {"t_v_idx", "v", "sai", {}});
+    const auto newer = server_with("column_masks", "column_name");
+    newer->add_table(table);
+    options.origin = newer;
+    EXPECT_EQ(sent_after(create, kCassandra5, {}, options), create + " USING 'sai'");
+}
+
 TEST(OptionRule, ARefusedSubOptionOrClassIsAllThatIsLost) {
     const std::string alter = "ALTER TABLE t WITH compaction = {'class': '";
     EXPECT_EQ(sent_after(alter + "LeveledCompactionStrategy', 'a1': 1, 'a2': 2, 'kept': 3}", kCassandra5,
