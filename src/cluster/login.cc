@@ -52,8 +52,8 @@ Task<Result<Bytes>> LoginAttempt::answer(Bytes token, Deadline by) {
     co_return std::move(answer);
 }
 
-void LoginAttempt::disconnect(const Endpoint* node, const Error& why) {
-    if (connection_ && (!node || connection_->node() == *node)) connection_->close(why);
+void LoginAttempt::disconnect(const Endpoint* from, const Error& why) {
+    if (connection_ && (!from || connection_->node() == *from)) connection_->close(why);
 }
 
 LoginPtr LoginAttempt::finish() {
