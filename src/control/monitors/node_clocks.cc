@@ -50,10 +50,20 @@ void NodeClocks::narrow(const Endpoint& node, ClockRange range, SteadyTime now) 
 NodeClocks::Extremes NodeClocks::extremes(const ClockRange& latest, Nanos ours, Nanos spread) const {
     if (std::ranges::none_of(nodes_, [&](const Measured& one) { return one.range.overlaps(latest); }))
         return {latest, latest.low};
+    const auto width_of = [](const Measured& one) { return one.range.high - one.range.low; };
+    const auto widest_sharp = (2 * width_of(std::ranges::min(nodes_, {}, width_of))) + Millis(2);
     std::vector<ClockRange> ranges;
-    for (const auto& one : nodes_) ranges.push_back(one.range);
+    for (const auto& one : nodes_) {
+        if (width_of(one) <= widest_sharp) ranges.push_back(one.range);
+    }
     std::ranges::sort(ranges, {}, [ours](const ClockRange& one) { return std::chrono::abs(one.low - ours); });
     const auto typical = ranges[(ranges.size() - 1) / 2];
+    // A slow node counts only as far as it surely differs from the typical one.
+    for (const auto& one : nodes_) {
+        if (width_of(one) <= widest_sharp || one.range.overlaps(typical)) continue;
+        const auto nearest = std::clamp(typical.low, one.range.low, one.range.high);
+        ranges.push_back({nearest, nearest});
+    }
     Extremes found{typical, typical.low};
     for (const auto& one : ranges) {
         if (!one.overlaps({typical.low - spread, typical.high + spread})) continue;

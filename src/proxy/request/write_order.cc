@@ -86,8 +86,9 @@ SteadyTime earliest_start(ShardServices& shard, const ClientRequest& request) {
     // Writes that have succeeded since the first call are concurrent with this one, and could starve it.
     if (!may_be_conditional || request.flags.is_ordered) return earliest;
     const auto wait = until_plain_writes_passed(shard, request);
+    // A node whose clock is not measured yet may require a wait too.
+    if (wait > Nanos(0) || !request.parameters.timestamp) shard.context().latest_timestamps->note_delay();
     if (wait <= Nanos(0)) return earliest;
-    shard.context().latest_timestamps->note_delay();
     return std::max(earliest, Shard::here().clock().now() + wait);
 }
 
