@@ -118,16 +118,14 @@ Task<void> SchemaKeeper::run(SchemaKeeper* self) {
                                                    &self->context_.cluster(Side::target).changed()};
     Nanos pause{0};
     Deadline rest_end{Shard::here().now()};
-    std::uint64_t woken = 0;
+    const auto is_owing = [self] { return self->has_work(Side::source) || self->has_work(Side::target); };
     for (std::uint64_t seen = 0; !self->stop_.requested();) {
         const auto by = pause > Nanos(0) ? Deadline::in(Shard::here().clock(), pause) : Deadline::never();
         co_await Notifier::wait_for_any(notifiers, seen, by, &self->stop_);
-        // Another team may keep changing its tables. Only a new pending change ends the rest of a slow cluster.
-        if (!rest_end.passed(Shard::here().now())) co_await self->wake_.wait(woken, rest_end, &self->stop_);
-        woken = self->wake_.version();
+        // Another team may keep changing its tables. Only a pending change ends the rest of a slow cluster.
+        const bool owes = co_await self->wake_.wait_until(rest_end, is_owing, &self->stop_);
         seen = Notifier::version_of(notifiers);
         if (self->stop_.requested()) break;
-        const bool owes = self->has_work(Side::source) || self->has_work(Side::target);
         if (!owes && !self->has_changed(Side::source) && !self->has_changed(Side::target)) {
             const auto has_roles = [self](Side side) { return self->context_.owed_schema->has_role_change(side); };
             pause = std::ranges::any_of(routing::kSides, has_roles) ? self->options_.longest_pause : Nanos(0);
