@@ -51,6 +51,13 @@ Task<Status> TableSample::examine(std::vector<PickedRow> rows) {
     looks.reserve(rows.size());
     for (auto& row : rows) looks.push_back(look(std::move(row)));
     auto seen = co_await when_all(std::move(looks));
+    // A silent node is left out. A shadow that has answered for no row was not sampled at all.
+    const auto has_answer = [](const Suspicion& one) {
+        return std::ranges::any_of(one.on_shadow, [](const auto& is_there) { return is_there.has_value(); });
+    };
+    if (pass_.precedes_switch && !seen.empty() && !pass_.reads.silent_nodes.empty() &&
+        std::ranges::none_of(seen, has_answer))
+        co_return fail(Errc::timeout, "no replica of the shadow has responded");
     std::ranges::shuffle(seen, pass_.random);
     std::vector<Task<Status>> confirmations;
     std::set<cql::Token> partitions, suspected;
