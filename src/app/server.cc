@@ -575,7 +575,7 @@ void Server::make_clock_watch() {
     clock_mark_ = std::make_unique<ClockMark>(directory_);
     watching.written_at = clock_mark_->read();
     if (fleet_) watching.proxies_ahead = [this] { return fleet_->clocks_ahead(); };
-    watching.has_mixed_writes = [latest = context_->latest_timestamps] { return latest->has_delayed(); };
+    watching.has_mixed_writes = [latest = context_->latest_timestamps] { return latest->has_mixed_writes(); };
     clocks_ = std::make_unique<control::ClockWatch>(*source_view_, *target_view_, *proxy_, watching);
 }
 

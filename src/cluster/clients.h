@@ -23,7 +23,7 @@ struct OtherClients {
     std::map<ClientName, std::size_t> connections;
     std::size_t listed = 0;  ///< all connections, with Penumbra's own
     Gap gap = Gap::none;
-    std::string problem;  ///< the cause of the gap
+    std::string problem;   ///< the cause of the gap
     bool is_slow = false;  ///< no node of the local data centre has answered, and none has refused
 };
 

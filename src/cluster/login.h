@@ -44,8 +44,8 @@ class LoginAttempt
     Task<Result<Bytes>> answer(Bytes token, Deadline by);
     /// Once AUTH_SUCCESS came: what to put into GroupKey::login; the connection goes to that group. Null before.
     LoginPtr finish();
-    /// Makes answer() fail if the login is on that node, or if `node` is null.
-    void disconnect(const Endpoint* node, const Error& why);
+    /// Makes answer() fail if the login is on that node, or if `from` is null.
+    void disconnect(const Endpoint* from, const Error& why);
 
   private:
     Pool& pool_;

@@ -70,7 +70,7 @@ class SchemaTracker {
     Log log_{"cluster"};
     std::vector<OneShot<Status>> refresh_waiters_;
     Notifier load_ended_, look_ended_;
-    SteadyTime load_began_{};  ///< of the latest load
+    SteadyTime load_began_{};   ///< of the latest load
     SteadyTime loaded_from_{};  ///< the same of the latest one that has succeeded
     SteadyTime rests_until_{};
     bool refreshing_ = false;

@@ -80,10 +80,10 @@ class ReadinessWatch {
     GateFacts& facts_;
     Takeovers& takeovers_;
     ScopeGroups groups_{book_, options_.tenant_column};
-    sync::Observations::Seen seen_;          ///< in this pass
-    std::set<proxy::UsedTable> observed_;    ///< the tables of `seen_` that may close a gate
-    sync::Observations::Seen assessed_;      ///< those that the last assessments include
-    std::array<int, 2> failed_passes_ = {};  ///< in a row, by the shadow that gave no verdict
+    sync::Observations::Seen seen_;                             ///< in this pass
+    std::set<proxy::UsedTable> observed_;                       ///< the tables of `seen_` that may close a gate
+    sync::Observations::Seen assessed_;                         ///< those that the last assessments include
+    std::array<int, 2> failed_passes_ = {};                     ///< in a row, by the shadow that gave no verdict
     std::array<std::optional<SteadyTime>, 2> slow_since_ = {};  ///< by Side
     std::uint64_t passes_begun_ = 0;
     std::uint64_t last_pass_ = 0;    ///< the number of the last one that has ended

@@ -53,7 +53,7 @@ class ClockWatch {
         Nanos allowed_skew = Millis(500);
         /// How far the clocks of other proxies are ahead of ours. Empty: there are none.
         std::function<Nanos()> proxies_ahead = {};
-        /// See proxy::LatestTimestamps::has_delayed(). May be empty.
+        /// See proxy::LatestTimestamps::has_mixed_writes(). May be empty.
         std::function<bool()> has_mixed_writes = {};
         OwnClock* own_clock = nullptr;  ///< null: the process uses the host's clock
         std::int64_t written_at = 0;    ///< an earlier process may have dated a write this late

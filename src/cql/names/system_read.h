@@ -54,11 +54,11 @@ class SystemRead {
     bool is_of_application_ = false;  ///< only the keys of its JSON are renamed
     /// For each column, the aggregate that makes one row of the rows of all keyspaces. "" takes the first value.
     std::vector<std::string_view> merges_;
-    std::string_view key_;               ///< see keyspace_column()
+    std::string_view key_;  ///< see keyspace_column()
     std::vector<std::string>
-        selected_;  ///< the table's name for each column or key; empty if the result has those names
-    bool has_added_key_ = false;         ///< as the first column
-    bool skips_metadata_ = false;        ///< the caller does; the rows cannot be translated without it
+        selected_;                 ///< the table's name for each column or key; empty if the result has those names
+    bool has_added_key_ = false;   ///< as the first column
+    bool skips_metadata_ = false;  ///< the caller does; the rows cannot be translated without it
     std::optional<std::int32_t> limit_;  ///< taken out of the request, because hidden rows must not count
 };
 

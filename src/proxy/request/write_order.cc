@@ -87,7 +87,7 @@ SteadyTime earliest_start(ShardServices& shard, const ClientRequest& request) {
     if (!may_be_conditional || request.flags.is_ordered) return earliest;
     const auto wait = until_plain_writes_passed(shard, request);
     // A node whose clock is not measured yet may require a wait too.
-    if (wait > Nanos(0) || !request.parameters.timestamp) shard.context().latest_timestamps->note_delay();
+    if (wait > Nanos(0) || !request.parameters.timestamp) shard.context().latest_timestamps->note_mixed_writes();
     if (wait <= Nanos(0)) return earliest;
     return std::max(earliest, Shard::here().clock().now() + wait);
 }

@@ -32,10 +32,10 @@ class LatestTimestamps {
         }
     }
 
-    /// Whether a conditional write has ever had to wait for a plain one. The clock of each node matters from then on.
-    bool has_delayed() const { return has_delayed_.load(std::memory_order_relaxed); }
-    void note_delay() {
-        if (!has_delayed()) has_delayed_.store(true, std::memory_order_relaxed);
+    /// Whether a client without timestamps has sent a conditional write. Each node's clock matters from then on.
+    bool has_mixed_writes() const { return has_mixed_writes_.load(std::memory_order_relaxed); }
+    void note_mixed_writes() {
+        if (!has_mixed_writes()) has_mixed_writes_.store(true, std::memory_order_relaxed);
     }
 
   private:
@@ -46,7 +46,7 @@ class LatestTimestamps {
     }
 
     std::array<std::atomic<std::int64_t>, 2 * (kSlots + 1)> slots_{};
-    std::atomic<bool> has_delayed_{false};
+    std::atomic<bool> has_mixed_writes_{false};
 };
 
 }  // namespace penumbra::proxy

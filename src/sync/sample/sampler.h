@@ -83,8 +83,8 @@ class Sampler {
     const SampleContext context_;
     const SamplerOptions options_;
     std::map<Extent::TableName, std::shared_ptr<TableMemory>> memories_;
-    std::optional<cql::Token> lost_token_;  ///< of the last regular sample: see SamplePass
-    std::set<StopSignal*> running_;         ///< of the passes
+    std::optional<cql::Token> lost_token_;         ///< of the last regular sample: see SamplePass
+    std::set<StopSignal*> running_;                ///< of the passes
     std::array<KnownTruncations, 2> truncations_;  ///< by Side
     /// By Side: the latest TRUNCATE of the other cluster for which all nodes of this one were asked.
     std::array<std::int64_t, 2> all_asked_for_{};

@@ -33,5 +33,6 @@ def races(rng: Random, count: int) -> list[Step]:
             texts.append(rng.choice(_PLAIN))
         made += [{"kind": "query", "text": text.format(t=_NAME, k=key, v=rng.randrange(10**6)), "tables": [TABLE]}
                  for text in texts]
-        made.append({"kind": "query", "text": f"SELECT v FROM {_NAME} WHERE k = {key}", "tables": [TABLE], "reads": True})
+        read = f"SELECT v FROM {_NAME} WHERE k = {key}"
+        made.append({"kind": "query", "text": read, "tables": [TABLE], "reads": True})
     return made
