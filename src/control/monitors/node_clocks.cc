@@ -7,7 +7,7 @@ namespace penumbra::control {
 
 Task<Unit> NodeClocks::measure(Deadline by) {
     std::vector<Task<Unit>> all;
-    for (auto& node : cluster_->live_nodes()) all.push_back(measure_node(std::move(node), by));
+    for (const auto& node : cluster_->live_nodes()) all.push_back(measure_node(node, by));
     co_await when_all(std::move(all));
     const auto now = Shard::here().clock().now();
     std::erase_if(nodes_, [now](const Measured& one) { return now - one.at > Seconds(60); });

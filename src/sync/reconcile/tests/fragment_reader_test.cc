@@ -108,7 +108,7 @@ TEST_F(FragmentReplicas, AQuorumOutvotesAStaleReplica) {
 }
 
 TEST_F(FragmentReplicas, AreReadUntilTheClusterHasEnabledWriteTimesOfElements) {
-    const auto schema = std::make_shared<cql::Schema>();
+    auto schema = std::make_shared<cql::Schema>();
     schema->set_features(
         {std::string(cql::feature::kUncheckedTombstoneCompaction), std::string(cql::feature::kElementTimes)});
     from.scylla = true;
