@@ -1,6 +1,7 @@
 // The commands that follow a fault: failover, lost clusters, rejected writes and undo.
 
 #include <algorithm>
+#include <ranges>
 
 #include <fmt/format.h>
 
@@ -88,6 +89,14 @@ std::string saved_values(World& world, const std::string& migration) {
     return all;
 }
 
+/// Whether one of these statements has the partition's table and each value of its key.
+bool may_restore(std::string_view statements, const Partition& partition) {
+    return std::ranges::any_of(std::views::split(statements, '\n'), [&partition](const auto line) {
+        const auto is_named = [text = std::string_view(line)](const std::string& word) { return text.contains(word); };
+        return is_named(partition.table().full_name()) && std::ranges::all_of(partition.key(), is_named);
+    });
+}
+
 /// A migration that has values in the undo log.
 std::optional<std::string> pick_with_saved(World& world, Dice& dice) {
     Words names;
@@ -112,7 +121,7 @@ void restore_saved(World& world, Dice& dice) {
     for (auto* partition : world.partitions_of(*name)) {
         if (before.find(partition->table().full_name()) == std::string::npos) continue;
         if (world.has_lost_tombstones) world.excuse(*partition, "undo_after_lost_tombstones");
-        if (world.application.with_refused_writes.contains(partition))
+        if (world.application.with_refused_writes.contains(partition) && may_restore(before, *partition))
             world.excuse(*partition, "undo_of_refused_write");
     }
     std::erase_if(world.strays, [&](const StrayRow& stray) {
