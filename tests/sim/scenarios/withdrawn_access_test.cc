@@ -261,5 +261,26 @@ TEST(WithdrawnAccess, ANewClientDoesNotGetTheConnectionsOfAnEarlierOne) {
     }
 }
 
+TEST(WithdrawnAccess, ARefusalCountsThatComesAfterTheClientsLogin) {
+    Scenario::play({"logins"}, [](Scenario& scenario) {
+        auto& world = scenario.world();
+        succeed(world, {"roles", "copy"});
+        scenario.begin("acme", Phase::target_primary);
+        world.site(Side::target).cluster().set_login_time(Seconds(2));
+        const auto expect_reads = [&](const auto& outcome) {
+            for (int client = 0; client < 8; ++client) EXPECT_THAT(reads_of(scenario, kReader), Each(outcome));
+        };
+        expect_reads("ok");
+
+        world.site(Side::target).execute("ALTER ROLE " + kReader + " WITH PASSWORD = 'withdrawn'");
+        // These clients may come before the target's first verdict.
+        for (int client = 0; client < 8; ++client) {
+            reads_of(scenario, kReader);
+            std::this_thread::sleep_for(Seconds(1));
+        }
+        expect_reads(HasSubstr("bad_credentials"));
+    });
+}
+
 }  // namespace
 }  // namespace penumbra::sim::rounds
