@@ -37,6 +37,10 @@ _OWN_COLUMNS = [{"keyspace_name": b"system", "table_name": table.encode(), "colu
                  "clustering_order": b"NONE", "kind": b"regular", "position": struct.pack(">i", -1), "type": b"text"}
                 for table, column in (("local", "supported_features"), ("local", "thrift_version"),
                                       ("peers", "supported_features"))]
+# ScyllaDB lists the columns of its own schema tables too.
+_OWN_COLUMNS.append({"keyspace_name": b"system_schema", "table_name": b"scylla_tables", "column_name": b"keyspace_name",
+                     "clustering_order": b"NONE", "kind": b"partition_key", "position": struct.pack(">i", 0),
+                     "type": b"text"})
 
 
 @dataclass
