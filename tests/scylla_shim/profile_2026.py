@@ -59,6 +59,7 @@ _STAND_INS = {
     "system.truncated": "system.paxos",
     "system.versions": "system.batches",
     "system.clients": "system_views.clients",
+    "system.tablets": "system.transferred_ranges_v2",
 }
 _REPLICAS = b"\0\x20\0\x31\0\2" + type_code("uuid") + type_code("int")  # list<tuple<uuid, int>>
 _MARK = " scylla:"
