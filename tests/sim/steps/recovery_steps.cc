@@ -97,6 +97,15 @@ bool may_restore(std::string_view statements, const Partition& partition) {
     });
 }
 
+/// Whether each cluster that keeps the partition shows what the application expects.
+bool is_intact(World& world, Partition& partition) {
+    const auto side = world.authority_of(partition);
+    const auto* const owner = world.owner_of(partition);
+    const bool is_shadowed = owner != nullptr && owner->is_shadowed();
+    return !world.may_hide_times(partition) && world.is_right_on(side, partition) &&
+           (!is_shadowed || world.is_right_on(other(side), partition));
+}
+
 /// A migration that has values in the undo log.
 std::optional<std::string> pick_with_saved(World& world, Dice& dice) {
     Words names;
@@ -121,7 +130,8 @@ void restore_saved(World& world, Dice& dice) {
     for (auto* partition : world.partitions_of(*name)) {
         if (before.find(partition->table().full_name()) == std::string::npos) continue;
         if (world.has_lost_tombstones) world.excuse(*partition, "undo_after_lost_tombstones");
-        if (world.application.with_refused_writes.contains(partition) && may_restore(before, *partition))
+        if (world.application.with_refused_writes.contains(partition) && may_restore(before, *partition) &&
+            !(is_done && is_intact(world, *partition)))
             world.excuse(*partition, "undo_of_refused_write");
     }
     std::erase_if(world.strays, [&](const StrayRow& stray) {
