@@ -101,7 +101,12 @@ TEST_F(SchemaChangeTest, ScyllaIsSentItsOwnWords) {
 }
 
 TEST_F(SchemaChangeTest, AnOlderReleaseIsSentWhatItKnows) {
-    start([](World& made, ProxyContext&) { made.target->release_version = "3.11.19"; });
+    start([](World& made, ProxyContext&) {
+        made.target->release_version = "3.11.19";
+        // The columns of this table show which options a server has.
+        made.target->schema.columns.push_back({"system_schema", "tables", "keyspace_name", "partition_key", "text", 0});
+        made.target->schema.columns.push_back({"system_schema", "tables", "comment", "regular", "text", -1});
+    });
     EXPECT_TRUE(Client::is_result(client->run(
         "CREATE TABLE app.more (k int PRIMARY KEY) WITH additional_write_policy = '99p' AND comment = 'x'")));
     ASSERT_EQ(world->target->asked.size(), 1U);
