@@ -143,7 +143,9 @@ std::vector<std::string> missing_optional_grants(const cluster::OwnRights& own, 
             add_select(own, keyspace, table, grants);
     }
     const auto has_tablets = [&there](const auto& keyspace) { return there.uses_tablets(keyspace.first); };
-    if (std::ranges::any_of(there.keyspaces(), has_tablets)) add_select(own, "system", "tablets", grants);
+    // A target may get its first keyspace with tablets from `schema copy`.
+    if (there.features().contains(cql::feature::kTablets) || std::ranges::any_of(there.keyspaces(), has_tablets))
+        add_select(own, "system", "tablets", grants);
     return grants;
 }
 
