@@ -701,8 +701,13 @@ TEST(MergeTimestamps, TheyGrowAndTheClientsOwnIsKept) {
     World world(60s, 60s);  // A busy machine must not time a write out.
     world.set_phase(Phase::shadow_sync);
     auto client = world.client();
-    for (int i = 0; i < 20; ++i) client->query("INSERT INTO app.rows (tenant, id, v) VALUES ('acme', 1, 'x')");
-    world.loop.until([&] { return world.source->applied.size() == 20 && world.target->applied.size() == 20; });
+    for (int i = 0; i < 20; ++i) {
+        // The writes of one partition stay in order even with a wrong clock, so each is compared with the time.
+        const auto sent_at = Clock::system().wall_micros();
+        client->run("INSERT INTO app.rows (tenant, id, v) VALUES ('acme', 1, 'x')");
+        EXPECT_GE(world.source->applied.back().timestamp, sent_at);
+    }
+    ASSERT_EQ(world.target->applied.size(), 20U);
     for (std::size_t i = 1; i < 20; ++i) {
         EXPECT_GT(world.source->applied[i].timestamp, world.source->applied[i - 1].timestamp);
         EXPECT_EQ(world.source->applied[i].timestamp, world.target->applied[i].timestamp);
