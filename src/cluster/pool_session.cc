@@ -199,6 +199,7 @@ class PoolSession final : public Session {
         const auto topology = cluster_.topology();
         return topology ? topology->release_version() : std::string();
     }
+    cql::ProtocolVersion protocol() const override { return cluster_.newest_version(); }
     bool is_scylla() const override {
         const auto topology = cluster_.topology();
         return topology && topology->is_scylla;

@@ -94,6 +94,8 @@ class Session {
     /// Release version of the oldest node, e.g. "4.1.9"; ScyllaDB calls itself "3.0.8" (is_scylla tells).
     virtual std::string release_version() const = 0;
     virtual bool is_scylla() const = 0;
+    /// The newest version that every node speaks.
+    virtual cql::ProtocolVersion protocol() const { return cql::ProtocolVersion::v4; }
     /// The racks of each data centre. Empty if they are not known.
     virtual std::map<std::string, std::set<std::string>> racks() const { return {}; }
     struct LocalReplicas {

@@ -35,6 +35,7 @@ class LeasedSession final : public cluster::Session {
     std::vector<cql::Token> ring() const override { return session_->ring(); }
     std::vector<Endpoint> all_nodes() const override { return session_->all_nodes(); }
     std::string release_version() const override { return session_->release_version(); }
+    cql::ProtocolVersion protocol() const override { return session_->protocol(); }
     bool is_scylla() const override { return session_->is_scylla(); }
     std::map<std::string, std::set<std::string>> racks() const override { return session_->racks(); }
     LocalReplicas local_replicas(std::string_view keyspace, cql::Token token) const override {

@@ -9,10 +9,11 @@ import pytest
 from cassandra.concurrent import execute_concurrent
 from cassandra.protocol import _ProtocolHandler
 from cassandra.query import BatchStatement, BatchType
-from support import eventually
+from support import eventually, run_tool
 from tenants import FLAGS, behind_relay, closed_gates, create, create_tables, failure, move, restart_with, rows
 
 SESSIONS = "CREATE TABLE sessions (tenant text PRIMARY KEY, v int, s set<int>, m map<int, int>, l list<int>)"
+GUESSING = (*FLAGS, "--probe-ttls=off")  # as with a server that cannot be asked
 pytestmark = pytest.mark.cassandra_only("it reads the TTL of elements, which only Cassandra 5 shows")
 
 
@@ -22,15 +23,40 @@ def hours_left(session, column: str) -> list[int | None]:
     return [ttl and round(ttl / 3600) for ttl in ttls]
 
 
-@pytest.mark.slow
-def test_a_copy_does_not_guess_the_ttl_of_an_element(penumbra, both, keyspace) -> None:
-    create_tables(both, SESSIONS)
+def write_elements(session) -> None:
     for n, hours in enumerate((1, 0, 500)):
-        both[0].execute(
+        session.execute(
             f"UPDATE sessions USING TTL {hours * 3600} SET v = 1, s = s + {{{n}}}, m[{n}] = 1, l = l + [{n}]"
             " WHERE tenant = 'acme'"
         )
+
+
+@pytest.mark.slow
+def test_a_deleted_cell_in_an_older_file_keeps_no_row(penumbra, both, keyspace, source) -> None:
+    create_tables(both, SESSIONS)
+    both[0].execute("INSERT INTO sessions (tenant, v) VALUES ('acme', 1)")
+    run_tool("nodetool", source.name, "flush", keyspace)
+    both[0].execute("DELETE v FROM sessions WHERE tenant = 'acme'")
+    both[0].execute("INSERT INTO sessions (tenant) VALUES ('acme') USING TTL 40")
     process = penumbra(*FLAGS)
+    move(process, keyspace, "acme", "shadow_sync")
+    process.kill9()
+    assert rows(both[1], "SELECT v FROM sessions") == [(None,)]
+    eventually(lambda: rows(both[1], "SELECT v FROM sessions") == [], "the row expires", 45)
+
+
+def test_a_copy_reads_the_ttl_of_each_element(penumbra, both, keyspace) -> None:
+    create_tables(both, SESSIONS)
+    write_elements(both[0])
+    move(penumbra(*FLAGS), keyspace, "acme", "target_primary")
+    assert [hours_left(both[1], column) for column in "sml"] == [[1, None, 500]] * 3
+
+
+@pytest.mark.slow
+def test_a_copy_does_not_guess_the_ttl_of_an_element(penumbra, both, keyspace) -> None:
+    create_tables(both, SESSIONS)
+    write_elements(both[0])
+    process = penumbra(*GUESSING)
     move(process, keyspace, "acme", "shadow_sync")
     assert [hours_left(both[1], column) for column in "sml"] == [[None] * 3] * 3
     assert f"{keyspace}.sessions" in closed_gates(process, "switch", "acme", "--to", "target_primary")["ttls_known"]
@@ -39,7 +65,7 @@ def test_a_copy_does_not_guess_the_ttl_of_an_element(penumbra, both, keyspace) -
 @pytest.mark.slow
 def test_undo_restores_no_element_that_has_expired(penumbra, connect, both, keyspace) -> None:
     create_tables(both, SESSIONS)
-    process = penumbra(*FLAGS)
+    process = penumbra(*GUESSING)
     both[0].execute("INSERT INTO sessions (tenant, v) VALUES ('acme', 1)")
     written = int((time.time() - 3600) * 1e6)  # before the copy's guess
     both[0].execute(
@@ -59,10 +85,11 @@ def test_undo_restores_no_element_that_has_expired(penumbra, connect, both, keys
     assert rows(connect(process), select) == rows(both[1], select) == expired
 
 
+@pytest.mark.slow
 def test_a_hidden_ttl_requires_a_rule(penumbra, both, keyspace) -> None:
     create_tables(both, SESSIONS)
     both[0].execute("INSERT INTO sessions (tenant, v, s, l) VALUES ('acme', 1, {1}, [1]) USING TTL 7200")
-    process = penumbra(*FLAGS)
+    process = penumbra(*GUESSING)
     move(process, keyspace, "acme", "shadow_sync")
     assert hours_left(both[1], "s") == [None]
     switch = ("switch", "acme", "--to", "target_primary")
@@ -132,7 +159,7 @@ def test_retiring_the_source_names_the_copied_locks(penumbra, both, keyspace, so
     )
     both[0].execute("INSERT INTO locks (tenant, name) VALUES ('acme', 1)")
     with behind_relay(source) as (relayed, relay):
-        process = penumbra(*FLAGS, source=relayed)
+        process = penumbra(*GUESSING, source=relayed)
         move(process, keyspace, "acme", "target_primary")
         assert f"{keyspace}.locks" in closed_gates(process, "complete", "acme")["lifetimes_over"]
         relay.set("cut")
@@ -161,7 +188,7 @@ def test_a_hundred_thousand_copied_locks_end_within_a_minute(penumbra, connect, 
         "CREATE TABLE locks (tenant text, name int, PRIMARY KEY (tenant, name))",
         "CREATE TABLE feeds (tenant text, id int, events list<int>, PRIMARY KEY (tenant, id))",
     )
-    process = penumbra(*FLAGS)
+    process = penumbra(*GUESSING)
     insert = both[0].prepare("INSERT INTO locks (tenant, name) VALUES (?, ?) USING TTL ?")
     expiry = time.time() + 120
 

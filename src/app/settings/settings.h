@@ -326,8 +326,8 @@ struct Settings {
         {},
         {.live = true}};
     config::Setting<bool> probe_ttls{registry, "probe-ttls",
-                                     "Find the exact TTL of collection elements on ScyllaDB from 6.0, by additional "
-                                     "reads. Without it, collection-ttl applies.",
+                                     "Read the hidden TTLs of rows and collection elements, from Cassandra 4.0 and "
+                                     "ScyllaDB 6.0 on. Without it, collection-ttl applies.",
                                      true};
     config::Setting<config::Size> undo_quota{
         registry,

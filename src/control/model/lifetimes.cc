@@ -148,8 +148,9 @@ GateResult ttls_gate(const Tables& tables, const Guesses& guesses, Nanos usage_w
     std::vector<std::string> problems;
     if (!elements.empty()) {
         problems.push_back(fmt::format(
-            "collection elements of {} may have a TTL that the {} does not report. Set collection-ttl to TABLE=none if "
-            "they do not expire. Otherwise set TABLE=row or TABLE=DURATION, and run {}`penumbra copy {}` again",
+            "rows or collection elements of {} may have a TTL that the {} does not report. Set collection-ttl to "
+            "TABLE=none if they do not expire. Otherwise set TABLE=row or TABLE=DURATION, and run {}`penumbra copy {}` "
+            "again",
             first_items(elements), other, reverse, name));
     }
     if (!preloaded.empty()) {

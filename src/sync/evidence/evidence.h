@@ -28,7 +28,7 @@ struct Evidence {
     std::shared_ptr<CellRemovals> cell_removals = std::make_shared<CellRemovals>();
     std::shared_ptr<WriteGuard> guard = std::make_shared<WriteGuard>(WriteGuard::Options());
     std::shared_ptr<LossGuard> losses = std::make_shared<LossGuard>();
-    bool probes_ttls = false;  ///< see date_by_fragments()
+    bool probes_ttls = false;  ///< see find_expiries()
     UndoLog* undo = nullptr;
     Coverage* coverage = nullptr;
     AtRiskLog* at_risk = nullptr;

@@ -14,11 +14,14 @@ bool is_select_frame(BytesView bytes) {
     const auto frame = cql::view_frame(bytes, cql::Direction::request);
     if (!frame || frame.value().header.opcode != cql::Opcode::query) return false;
     const auto query = cql::decode_query(frame.value());
-    return query && is_select(query.value().query);
+    if (!query || !is_select(query.value().query)) return false;
+    const auto& parameters = query.value().parameters;
+    return !parameters.now_in_seconds ||
+           (parameters.consistency == cql::Consistency::local_one && query.value().query.contains(" WHERE token("));
 }
 
 Task<Result<cql::Rows>> refuse_read() {
-    co_return fail(Errc::internal, "a background read must be a SELECT");
+    co_return fail(Errc::internal, "a background read must be a SELECT that changes nothing");
 }
 
 Task<Result<cql::Rows>> ask_node(cluster::Session* session, std::optional<Endpoint> node, Bytes frame, Deadline by) {

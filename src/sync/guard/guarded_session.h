@@ -21,6 +21,9 @@ class GuardedSession {
     Task<Result<cql::Rows>> select(std::string text, std::vector<cql::Cell> values,
                                    cluster::QueryOptions options) const;
     /// The same for a QUERY frame, on `node` if it names one.
+    ///
+    /// A frame with `now_in_seconds` must read a token range at LOCAL_ONE. Any other read can start a read repair,
+    /// which would delete everything that looks expired.
     Task<Result<cql::Rows>> select_frame(std::optional<Endpoint> node, Bytes frame, Deadline by) const;
 
     Task<Result<cql::Rows>> write(WritePermit, std::string text, std::vector<cql::Cell> values,
@@ -46,6 +49,7 @@ class GuardedSession {
     }
     Task<Result<cql::SchemaPtr>> schema_anew() const { return session_->schema_anew(); }
     std::string release_version() const { return session_->release_version(); }
+    cql::ProtocolVersion protocol() const { return session_->protocol(); }
     bool is_scylla() const { return session_->is_scylla(); }
     std::vector<cql::Token> ring() const { return session_->ring(); }
     std::vector<Endpoint> all_nodes() const { return session_->all_nodes(); }

@@ -24,6 +24,7 @@
 #include "sync/rows/row_image.h"
 #include "sync/rows/token_range.h"
 #include "sync/throttle/pacer.h"
+#include "sync/throttle/probe_budget.h"
 #include "sync/throttle/read_budget.h"
 #include "sync/throttle/wait_note.h"
 
@@ -53,6 +54,7 @@ struct Pair {
 struct WorkOptions {
     /// Every read is charged to these, and the pages of a scan wait for them in this order.
     std::vector<std::shared_ptr<ReadBudget>> budgets;
+    std::shared_ptr<ProbeBudget> probes = std::make_shared<ProbeBudget>();
     std::shared_ptr<Pacer> pacer;          ///< gets the latency of every request; may be null
     std::size_t writes_in_flight = 64;     ///< of each split
     std::shared_ptr<Permits> write_bytes;  ///< limits the writes of several runs on one shard; may be null

@@ -372,7 +372,8 @@ Task<Result<cql::Rows>> Requester::read(std::string text, std::vector<cql::Cell>
     co_return received(std::move(rows));
 }
 
-Task<Result<cql::Rows>> Requester::read_on(Endpoint node, std::string text, std::vector<cql::Cell> values) {
+Task<Result<cql::Rows>> Requester::read_on(Endpoint node, std::string text, std::vector<cql::Cell> values,
+                                           std::optional<std::int32_t> at) {
     if (stop_.requested()) co_return fail(Errc::cancelled, "stopped");
     std::vector<cql::CellView> views;
     views.reserve(values.size());
@@ -381,8 +382,10 @@ Task<Result<cql::Rows>> Requester::read_on(Endpoint node, std::string text, std:
     parameters.values = views;
     // At ONE, Cassandra's dynamic snitch may pass over the node for a replica in another data centre.
     parameters.consistency = cql::Consistency::local_one;
+    parameters.now_in_seconds = at;
     Bytes request;
-    cql::encode_query(request, {}, text, parameters);
+    // Protocol v4 would silently read the present.
+    cql::encode_query(request, {.version = at ? cql::ProtocolVersion::v5 : cql::ProtocolVersion::v4}, text, parameters);
     const auto timeout = options_.under_hold ? options_.hold_patience : options_.request_timeout;
     auto rows = co_await session_.select_frame(node, std::move(request), Deadline::in(Shard::here().clock(), timeout));
     for (const auto& budget : options_.budgets) budget->count_link(side_, rows ? rows.value().byte_count() : 0);

@@ -83,8 +83,9 @@ class Requester {
                                       std::optional<cql::Consistency> consistency = std::nullopt) {
         return read(std::move(text), std::move(values), std::move(paging_state), page_size, consistency, TooMuch::tell);
     }
-    /// One attempt on this node and no other, without paging.
-    Task<Result<cql::Rows>> read_on(Endpoint node, std::string text, std::vector<cql::Cell> values);
+    /// One attempt on this node and no other, without paging. `at` replaces the server's time: see select_frame().
+    Task<Result<cql::Rows>> read_on(Endpoint node, std::string text, std::vector<cql::Cell> values,
+                                    std::optional<std::int32_t> at = std::nullopt);
 
     /// Reads that name no consistency are at ALL first. Null: at that of the options.
     void ask(AllReplicas* all) { all_ = all; }

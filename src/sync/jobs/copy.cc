@@ -24,18 +24,20 @@ Task<Status> write_rows(Work* work, ShapePtr shape, std::vector<RowItem> rows, s
         AWAIT_OK(markers.fill_gaps(shape, &rows));
     }
     auto writes = std::make_shared<std::vector<KeyedWrite>>();
-    const WriteTimes times{work->wall_seconds(), work->pair.unknown_timestamp, {}};
+    WriteTimes times{work->wall_seconds(), work->pair.unknown_timestamp, {}};
+    times.replaces_marker = work->options.repeats_copy;
     auto& report = work->report;
-    std::vector<RowKey> bare;
+    std::vector<RowItem> bare;
     std::vector<const CellImage*> cells;
     InsertTexts inserts;
     writes->reserve(rows.size());
     for (auto& row : rows) {
         report.cells += row.image.wholes.size();
-        if (row.image == RowImage{}) {
-            bare.push_back(std::move(row.key));
+        if (is_key_only(row.key, row.image)) {
+            bare.push_back(std::move(row));
             continue;
         }
+        times.marker_expires = row.image.marker_expires;
         const auto add = [&](Write write, bool is_last) {
             is_last &= row.image.wholes.empty();
             writes->push_back({shape, is_last ? std::move(row.key) : row.key, std::move(write)});
@@ -101,7 +103,9 @@ Task<Result<CopiedPage>> copy_page(SplitRun* run, SplitReader* reader) {
         refs.push_back({&row.key, &row.image});
         copied.rows += row.key.is_static ? 0 : 1;
     }
-    AWAIT_VALUE(copied.expiries, find_element_expiries(work, shape, std::move(refs)));
+    const bool is_range = run->split.partitions.empty() && run->split.method != ReadMethod::filter;
+    AWAIT_VALUE(copied.expiries,
+                find_expiries(work, shape, std::move(refs), is_range ? Between::nothing : Between::other_partitions));
     AWAIT_OK(write_rows(work, shape, std::move(page.rows), &copied.wholes));
     co_return copied;
 }

@@ -40,6 +40,7 @@ struct LeaseRunner::Job {
     }
 
     const LeasedJob terms;
+    const std::shared_ptr<ProbeBudget> probes = std::make_shared<ProbeBudget>();
     std::mutex mutex;
     std::map<Bytes, ShapePtr> shapes;
 };
@@ -266,6 +267,7 @@ Task<Lessor::Result> LeaseRunner::run_here(LeasePtr lease) {
 
     WorkOptions options;
     options.budgets = {lease->budget};
+    options.probes = lease->job->probes;
     options.pacer = pacer_;
     options.writes_in_flight = leased.writes_in_flight;
     options.write_bytes = worker.write_bytes;

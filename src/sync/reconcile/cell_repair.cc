@@ -77,8 +77,10 @@ WriteTimes CellRepair::times(const TableShape& shape, const RowKey& key) const {
 }
 
 void CellRepair::note_guessed_marker(const TableShape& shape, const Suspect& suspect, const WriteTimes& at) const {
+    const RowMarkers markers(work_);
     if (at.key_only_expires != 0 || !is_key_only(suspect.key, *suspect.primary)) return;
-    RowMarkers(work_).record_guesses(shape, {suspect.key}, at.all.value_or(at.unknown));
+    if (markers.is_read(shape, suspect.key, *suspect.primary)) return;
+    markers.record_guesses(shape, {suspect.key}, at.all.value_or(at.unknown));
 }
 
 bool CellRepair::may_delete_at(std::optional<std::int64_t> timestamp) const {
@@ -179,18 +181,22 @@ Task<Status> CellRepair::save_deletions(ShapePtr shape, Suspects suspects) {
     co_return ok();
 }
 
-Task<Status> CellRepair::find_expiries(ShapePtr shape, Suspects suspects) {
+Task<Status> CellRepair::date_rows(ShapePtr shape, Suspects suspects) {
     const auto writes_elements = [&](const CellDifference& one) {
         return one.kind == DifferenceKind::missing || (one.primary && one.primary->is_element) ||
                (one.primary_whole && work_.options.under_hold);
     };
     std::vector<RowRef> rows;
     for (auto& suspect : *suspects) {
+        // The statement that wrote such a row has told its TTL.
+        if (suspect.primary && is_key_only(suspect.key, *suspect.primary) &&
+            times(*shape, suspect.key).key_only_expires != 0)
+            continue;
         if (suspect.primary &&
             (!suspect.doubts.empty() || std::ranges::any_of(rows_.differences_of(*shape, suspect), writes_elements)))
             rows.push_back({&suspect.key, &*suspect.primary});
     }
-    AWAIT_OK(find_element_expiries(&work_, shape, std::move(rows)));
+    AWAIT_OK(find_expiries(&work_, shape, std::move(rows)));
     co_return ok();
 }
 
@@ -200,7 +206,7 @@ Task<Status> CellRepair::repair_gently(ShapePtr shape, Suspects suspects) {
         const auto saved = co_await save_absences(shape, suspects, Absences::all);
         if (!saved) warn_of_unsaved(saved.error());
     }
-    AWAIT_OK(find_expiries(shape, suspects));
+    AWAIT_OK(date_rows(shape, suspects));
     auto writes = std::make_shared<std::vector<KeyedWrite>>();
     for (auto& suspect : *suspects) {
         const auto& key = suspect.key;
@@ -216,6 +222,7 @@ Task<Status> CellRepair::repair_gently(ShapePtr shape, Suspects suspects) {
         };
         if (suspect.primary && own_times.key_only_expires == 0)
             own_times.key_only_expires = last_list_expiry(*suspect.primary);
+        if (suspect.primary) own_times.marker_expires = suspect.primary->marker_expires;
         std::vector<const CellImage*> write, remove;
         for (const auto& difference : rows_.differences_of(*shape, suspect)) {
             if (difference.is_whole() || shape->table().is_counter) continue;  // only under a hold
@@ -311,7 +318,10 @@ Task<Status> CellRepair::force_at(ShapePtr shape, Suspect* suspect, std::int64_t
         switch (difference.kind) {
             case DifferenceKind::missing: {
                 // A deletion stands on the shadow that the primary never saw.
-                const auto at_now = all_at(now);
+                auto at_now = all_at(now);
+                at_now.marker_expires = suspect->primary->marker_expires;
+                if (const auto last = suspect->primary->last_expiry(); last != 0 && !at_now.marker_expires)
+                    at_now.marker_expires = last;
                 note_guessed_marker(*shape, *suspect, at_now);
                 add(plan_writes(*shape, key, {}, Marker::by_insert, at_now).writes);
                 for (const auto& cell : suspect->primary->cells) raise(cell, now);

@@ -33,8 +33,8 @@ class CellRepair {
     Task<Status> save_for_undo(ShapePtr shape, Suspects suspects);
     /// Saves that the shadow lacks these rows and cells. Returns the ids of their entries.
     Task<Result<std::vector<std::int64_t>>> save_absences(ShapePtr shape, Suspects suspects, Absences which);
-    /// Calls find_element_expiries() for the rows whose collections are about to be written.
-    Task<Status> find_expiries(ShapePtr shape, Suspects suspects);
+    /// Calls find_expiries() for the rows whose collections or markers are about to be written.
+    Task<Status> date_rows(ShapePtr shape, Suspects suspects);
     /// `now` is the timestamp of what has to win.
     Task<Status> force_at(ShapePtr shape, Suspect* suspect, std::int64_t now);
     Task<Status> remove_bare(ShapePtr shape, Suspect* suspect, std::int64_t now);

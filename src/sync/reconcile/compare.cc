@@ -31,7 +31,7 @@ void note_hidden_ttls(Work& work, const TableShape& shape, std::vector<RowKey> k
     const auto& evidence = work.options.evidence;
     if (work.options.is_preloaded) {
         RowMarkers(work).record_guesses(shape, std::move(key_only));
-    } else {
+    } else if (!key_only.empty() && RowMarkers(work).may_have_guesses(shape)) {
         std::optional<KeyOnlyRows::Guess> guess;
         if (work.options.may_have_copied_primary) guess = {work.pair.primary};
         record_key_only(evidence, work.pair.scope_id, shape, std::move(key_only), guess);

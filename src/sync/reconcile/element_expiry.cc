@@ -2,10 +2,13 @@
 
 #include <algorithm>
 #include <compare>
+#include <functional>
 
 #include "cql/types/elements.h"
 #include "sync/reconcile/fragment_reader.h"
+#include "sync/reconcile/row_markers.h"
 #include "sync/rows/element_lookup.h"
+#include "sync/rows/page_probe.h"
 #include "sync/rows/row_fragments.h"
 
 namespace penumbra::sync {
@@ -74,11 +77,20 @@ void note_missing_ttls(const Work& work, const cql::Table& table, bool has_expir
     note_on_shadow(work, table, is_suspect ? Observation::unknown_ttl_on : Observation::assumed_no_ttl_on);
 }
 
-Result<ExpirySource> infer_expiries(const Work& work, const TableShape& shape, std::span<const RowRef> rows) {
-    const auto& evidence = work.options.evidence;
-    const auto& table = shape.table();
+bool has_elements(const RowRef& row) {
+    return !row.image->wholes.empty() || std::ranges::any_of(row.image->cells, &CellImage::is_element);
+}
+
+void note_guessed_timestamps(const Work& work, const cql::Table& table, std::span<const RowRef> rows) {
     note_on_shadow(work, table, Observation::guessed_timestamps_on);
     for (const auto& row : rows) work.note_guess(*row.key, work.pair.unknown_timestamp);
+}
+
+/// `is_suspect`: the server was asked, and did not say that the elements stay.
+Result<ExpirySource> infer_expiries(const Work& work, const TableShape& shape, std::span<const RowRef> rows,
+                                    bool is_suspect) {
+    const auto& evidence = work.options.evidence;
+    const auto& table = shape.table();
     if (const auto rule = evidence.ttl_rules->find(table.keyspace, table.name)) {
         if (rule->kind == TtlRule::Kind::none) return ExpirySource::none;
         for (const auto& row : rows) {
@@ -93,35 +105,89 @@ Result<ExpirySource> infer_expiries(const Work& work, const TableShape& shape, s
         }
         return ExpirySource::rule;
     }
-    note_missing_ttls(work, table, std::ranges::any_of(rows, [](const RowRef& row) { return has_ttl(*row.image); }));
+    is_suspect |= std::ranges::any_of(rows, [](const RowRef& row) { return has_ttl(*row.image); });
+    note_missing_ttls(work, table, is_suspect);
     return ExpirySource::none;
+}
+
+/// Notes what `rows` show about the table's markers, and chooses those of the undated ones among them.
+void infer_markers(const Work& work, const cql::Table& table, std::span<const RowRef> rows,
+                   const UndatedRows& undated) {
+    const auto& evidence = work.options.evidence;
+    const auto now = work.wall_seconds();
+    const auto is_bare = [](const RowRef& row) { return is_key_only(*row.key, *row.image); };
+    const auto has_open = [&](const auto& matches) {
+        return std::ranges::any_of(undated.markers, matches) || std::ranges::any_of(undated.unread, matches);
+    };
+    // RowMarkers guesses an open key-only row, and ends it with its original.
+    if (has_open(is_bare) ||
+        std::ranges::any_of(rows, [now](const RowRef& row) { return row.image->marker_expires > now; }))
+        evidence.observations->add({Observation::Kind::marker_ttl, table.keyspace, table.name}, work.wall_micros());
+    if (!has_open(std::not_fn(is_bare))) return;
+    const auto rule = evidence.ttl_rules->find(table.keyspace, table.name);
+    if (!rule) note_on_shadow(work, table, Observation::unknown_ttl_on);
+    if (rule && rule->kind == TtlRule::Kind::row) return;
+    const auto expires = rule && rule->kind == TtlRule::Kind::fixed ? now + rule->seconds : 0;
+    for (const auto& row : undated.markers) {
+        if (!is_bare(row) && row.image->is_outlived_by(expires)) row.image->marker_expires = expires;
+    }
+}
+
+Task<Result<ExpirySource>> find_by_probes(Work* work, ShapePtr shape, std::vector<RowRef> rows, Between between) {
+    AWAIT_VALUE(const auto undated, probe_expiries(work, shape, rows, between));
+    infer_markers(*work, shape->table(), rows, undated);
+    std::erase_if(rows, std::not_fn(has_elements));
+    if (work->from.times() == ElementTimes::shown || rows.empty()) co_return ExpirySource::server;
+    note_guessed_timestamps(*work, shape->table(), rows);
+    if (undated.elements.empty()) co_return ExpirySource::probe;
+    CO_TRY(const auto source, infer_expiries(*work, *shape, undated.elements, true));
+    co_return source == ExpirySource::none ? ExpirySource::probe : source;
+}
+
+/// Returns the rows that keep an element without times.
+Task<Result<std::vector<RowRef>>> ask_scylla(Work* work, ShapePtr shape, std::vector<RowRef> rows) {
+    std::erase_if(rows, [&](const RowRef& row) { return !hides_an_expiry(*shape, row); });
+    std::ranges::sort(rows,
+                      [&](const RowRef& a, const RowRef& b) { return std::is_lt(shape->compare(*a.key, *b.key)); });
+    if (shows_single_elements(work->pair.from)) {
+        std::vector<RowElements> elements;
+        for (const auto& row : rows) {
+            if (has_elements(row)) add_elements(*row.key, *row.image, elements);
+        }
+        const auto looked_up = co_await look_up_all(work, ElementLookup::plan(*shape, elements));
+        if (!looked_up && !awaits_upgrade(looked_up.error())) co_return fail(looked_up.error());
+        // WRITETIME takes no element of a list, and no marker.
+        std::erase_if(rows, [&](const RowRef& row) { return !hides_an_expiry(*shape, row); });
+    }
+    if (shows_fragments(work->pair.from, shape->table())) {
+        AWAIT_VALUE(const auto undated, date_by_fragments(work, shape, rows));
+        infer_markers(*work, shape->table(), rows, undated);
+        co_return undated.elements;
+    }
+    std::erase_if(rows, [](const RowRef& row) { return !has_hidden_elements(*row.image); });
+    co_return rows;
 }
 
 }  // namespace
 
-Task<Result<ExpirySource>> find_element_expiries(Work* work, ShapePtr shape, std::vector<RowRef> rows) {
-    if (work->from.times() == ElementTimes::shown || shape->table().is_counter) co_return ExpirySource::server;
-    std::erase_if(rows, [](const RowRef& row) {
-        return row.image->wholes.empty() && std::ranges::none_of(row.image->cells, &CellImage::is_element);
-    });
-    const bool probes = work->options.evidence.probes_ttls && work->pair.from.is_scylla();
-    if (probes) {
-        std::ranges::sort(rows,
-                          [&](const RowRef& a, const RowRef& b) { return std::is_lt(shape->compare(*a.key, *b.key)); });
-    }
-    if (probes && shows_single_elements(work->pair.from)) {
-        std::vector<RowElements> elements;
-        for (const auto& row : rows) add_elements(*row.key, *row.image, elements);
-        const auto looked_up = co_await look_up_all(work, ElementLookup::plan(*shape, elements));
-        if (!looked_up && !awaits_upgrade(looked_up.error())) co_return fail(looked_up.error());
-        // WRITETIME takes no element of a list.
-        if (looked_up) std::erase_if(rows, [](const RowRef& row) { return row.image->wholes.empty(); });
-    }
-    if (probes && shows_fragments(work->pair.from, shape->table())) {
-        AWAIT_VALUE(rows, date_by_fragments(work, shape, std::move(rows)));
+Task<Result<ExpirySource>> find_expiries(Work* work, ShapePtr shape, std::vector<RowRef> rows, Between between) {
+    if (shape->table().is_counter) co_return ExpirySource::server;
+    const bool probes = work->options.evidence.probes_ttls;
+    if (probes && reads_ahead(work->pair.from))
+        co_return co_await find_by_probes(work, std::move(shape), std::move(rows), between);
+    if (work->from.times() == ElementTimes::shown) co_return ExpirySource::server;
+    if (probes && work->pair.from.is_scylla()) {
+        AWAIT_VALUE(rows, ask_scylla(work, shape, std::move(rows)));
+    } else {
+        std::erase_if(rows, std::not_fn(has_elements));
     }
     if (rows.empty()) co_return ExpirySource::server;
-    co_return infer_expiries(*work, *shape, rows);
+    note_guessed_timestamps(*work, shape->table(), rows);
+    co_return infer_expiries(*work, *shape, rows, false);
+}
+
+bool shows_markers(const Evidence& evidence, const GuardedSession& session, const cql::Table& table) {
+    return evidence.probes_ttls && (session.is_scylla() ? shows_fragments(session, table) : reads_ahead(session));
 }
 
 bool may_have_element_ttls(const Observations& observations, const cql::Table& table) {
@@ -139,8 +205,8 @@ void note_preloaded_elements(const Work& work, const cql::Table& table) {
 
 bool suggests_element_ttl(const TableShape& shape, const RowImage& primary, const RowImage& shadow) {
     if (shape.table().is_counter || shape.table().default_ttl > 0) return false;
-    const bool has_elements = !primary.wholes.empty() || std::ranges::any_of(primary.cells, &CellImage::is_element);
-    return has_elements && (has_ttl(primary) || has_ttl(shadow));
+    const bool has_collection = !primary.wholes.empty() || std::ranges::any_of(primary.cells, &CellImage::is_element);
+    return has_collection && (has_ttl(primary) || has_ttl(shadow));
 }
 
 std::int64_t last_list_expiry(const RowImage& row) {

@@ -32,8 +32,7 @@ class FragmentReader {
   public:
     FragmentReader(Work& work, ShapePtr shape) : work_(work), shape_(std::move(shape)) {}
 
-    /// Adds the rows that keep an element without times to `undated`.
-    Task<Status> date(std::span<const RowRef> rows, std::vector<RowRef>* undated);
+    Task<Status> date(std::span<const RowRef> rows, UndatedRows* undated);
 
   private:
     bool can_follow(const FragmentedRow& last, const FragmentedRow& next) const;
@@ -43,11 +42,13 @@ class FragmentReader {
     Task<Status> read_halves(FragmentRun run);
     Status take(const cql::Rows& answer, const Endpoint& node, FragmentRun run) const;
     bool date_row(const FragmentedRow& one, const RowImage& later) const;
+    void date_marker(const FragmentedRow& one, bool is_gone, UndatedRows& undated) const;
     void give_up(const Error& why);
 
     Work& work_;
     const ShapePtr shape_;
     std::set<Endpoint> last_replicas_;  ///< asked first if the replicas are not known
+    std::set<Bytes> too_large_;         ///< partitions of which even one row returns kMaxFragments
     bool has_given_up_ = false;
 };
 
@@ -56,12 +57,16 @@ bool fragments_may_come(const Error& error) {
     return classify(error) == Failure::passing && !(error.code == Errc::server && error.detail == 0);
 }
 
+void leave_undated(const RowRef& row, UndatedRows& undated) {
+    (has_hidden_elements(*row.image) ? undated.elements : undated.unread).push_back(row);
+}
+
 void FragmentReader::give_up(const Error& why) {
     has_given_up_ = true;
     thread_local LogLimit limit{Seconds(60)};
     Log("sync")
         .limited(limit, Shard::here().now())
-        .warn("cannot read the timestamps of collection elements from MUTATION_FRAGMENTS; collection-ttl applies",
+        .warn("cannot read the times of rows and collection elements from MUTATION_FRAGMENTS; collection-ttl applies",
               {kv("table", shape_->cql_name()), kv("error", why)});
 }
 
@@ -90,12 +95,17 @@ Status FragmentReader::take(const cql::Rows& answer, const Endpoint& node, Fragm
 }
 
 Task<Status> FragmentReader::read_halves(FragmentRun run) {
-    if (run.size() == 1) co_return ok();
+    if (run.size() == 1) {
+        too_large_.insert(run.front()->row.key->partition);
+        co_return ok();
+    }
     AWAIT_OK(read_quorum(run.first(run.size() / 2)));
     co_return co_await read_quorum(run.subspan(run.size() / 2));
 }
 
 Task<Status> FragmentReader::read_quorum(FragmentRun run) {
+    if (std::ranges::all_of(run, [this](const auto* one) { return too_large_.contains(one->row.key->partition); }))
+        co_return ok();
     std::vector<const RowKey*> keys;
     for (const auto* one : run) keys.push_back(one->row.key);
     const auto query = plan_fragment_query(*shape_, keys);
@@ -187,7 +197,18 @@ bool FragmentReader::date_row(const FragmentedRow& one, const RowImage& later) c
     return is_dated;
 }
 
-Task<Status> FragmentReader::date(std::span<const RowRef> rows, std::vector<RowRef>* undated) {
+void FragmentReader::date_marker(const FragmentedRow& one, bool is_gone, UndatedRows& undated) const {
+    auto& image = *one.row.image;
+    const auto now = work_.wall_seconds();
+    const auto expires = one.fragments.marker_expiry();
+    if (image.cells.empty() && image.wholes.empty()) {
+        if (is_gone || expires) image.marker_expires = is_gone ? now : *expires;
+        return;
+    }
+    if (!is_gone && expires && image.is_outlived_by(*expires)) undated.markers.push_back(one.row);
+}
+
+Task<Status> FragmentReader::date(std::span<const RowRef> rows, UndatedRows* undated) {
     std::vector<FragmentedRow> all;
     all.reserve(rows.size());
     for (const auto& row : rows) {
@@ -197,11 +218,18 @@ Task<Status> FragmentReader::date(std::span<const RowRef> rows, std::vector<RowR
     }
     AWAIT_OK(read_runs(all));
     if (has_given_up_) {
-        undated->insert(undated->end(), rows.begin(), rows.end());
+        for (const auto& row : rows) leave_undated(row, *undated);
         co_return ok();
     }
+    // A marker that ends with its cells requires no second read.
+    std::erase_if(all, [](const FragmentedRow& one) {
+        const auto& image = *one.row.image;
+        const auto expires = one.fragments.marker_expiry();
+        return one.has_quorum() && !has_hidden_elements(image) && image.last_expiry() != 0 &&
+               !(expires && image.is_outlived_by(*expires));
+    });
     std::vector<RowKey> keys;
-    keys.reserve(rows.size());
+    keys.reserve(all.size());
     for (const auto& one : all) keys.push_back(*one.row.key);
     auto density = Density::dense;
     // The fragments print values as ambiguous text. A second read shows instead which elements have changed meanwhile.
@@ -209,7 +237,11 @@ Task<Status> FragmentReader::date(std::span<const RowRef> rows, std::vector<RowR
     const RowImage gone;
     for (std::size_t i = 0; i < all.size(); ++i) {
         const bool is_dated = (all[i].has_quorum() || !later[i]) && date_row(all[i], later[i] ? *later[i] : gone);
-        if (!is_dated) undated->push_back(all[i].row);
+        if (is_dated) {
+            date_marker(all[i], !later[i], *undated);
+        } else {
+            leave_undated(all[i].row, *undated);
+        }
     }
     co_return ok();
 }
@@ -227,10 +259,10 @@ bool shows_fragments(const GuardedSession& session, const cql::Table& table) {
                                            : cql::feature::kUncheckedTombstoneCompaction);
 }
 
-Task<Result<std::vector<RowRef>>> date_by_fragments(Work* work, ShapePtr shape, std::vector<RowRef> rows) {
+Task<Result<UndatedRows>> date_by_fragments(Work* work, ShapePtr shape, std::vector<RowRef> rows) {
     constexpr std::size_t kRowsAtOnce = 200;
     FragmentReader reader(*work, shape);
-    std::vector<RowRef> undated;
+    UndatedRows undated;
     for (std::span<const RowRef> left(rows); !left.empty();) {
         const auto some = left.first(std::min(left.size(), kRowsAtOnce));
         AWAIT_OK(reader.date(some, &undated));

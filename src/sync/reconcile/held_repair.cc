@@ -10,6 +10,7 @@
 #include "sync/reconcile/counter_repair.h"
 #include "sync/reconcile/element_expiry.h"
 #include "sync/reconcile/list_repair.h"
+#include "sync/rows/row_fragments.h"
 
 namespace penumbra::sync {
 
@@ -26,7 +27,7 @@ WorkOptions options_under_hold(WorkOptions options) {
 bool take_expiries(const RowImage& earlier, RowImage& row) {
     for (auto& list : row.wholes) {
         const auto* known = whole_of(earlier, list.column);
-        if (!known || known->value != list.value || (known->expiries.empty() && known->times.empty())) return false;
+        if (!known || known->value != list.value || lacks_expiries(*known)) return false;
     }
     for (auto& list : row.wholes) {
         const auto* known = whole_of(earlier, list.column);
@@ -34,6 +35,17 @@ bool take_expiries(const RowImage& earlier, RowImage& row) {
         if (list.times.empty()) list.times = known->times;
     }
     return true;
+}
+
+/// The search for an expiry takes many reads, so it comes before the hold.
+Task<Status> probe_before_hold(Work* work, ShapePtr shape, Suspects suspects) {
+    if (!work->options.evidence.probes_ttls || !reads_ahead(work->pair.from)) co_return ok();
+    std::vector<RowRef> rows;
+    for (auto& suspect : *suspects) {
+        if (suspect.primary) rows.push_back({&suspect.key, &*suspect.primary});
+    }
+    AWAIT_OK(probe_expiries(work, std::move(shape), std::move(rows), Between::anything));
+    co_return ok();
 }
 
 Task<Status> copy_counters(Work* work, const ShapePtr& shape, const std::vector<Suspect>& suspects) {
@@ -103,6 +115,7 @@ Task<Status> HeldRepair::hold(ShapePtr shape, Suspects suspects, Step step) {
     for (std::size_t failures = 0, expiries = 0;;) {
         if (suspects->empty()) co_return ok();
         if (rows_.fix == Fix::repair) {
+            if (step == &HeldRepair::repair_step) AWAIT_OK(probe_before_hold(&outside_.work, shape, suspects));
             // Clients must not wait under a hold for a write that the guard withholds.
             AWAIT_OK(outside_.work.to.await_guard(shape, &suspects->front().key));
             AWAIT_OK(outside_.work.await_check(shape, token_span(*suspects)));
@@ -188,6 +201,10 @@ void HeldRepair::leave_out_unforced(const TableShape& shape, std::vector<Suspect
 }
 
 Task<Status> HeldRepair::repair_step(ShapePtr shape, Suspects suspects) {
+    std::vector<RowItem> probed;
+    for (const auto& suspect : *suspects) {
+        if (suspect.primary && suspect.primary->is_probed) probed.push_back({suspect.key, *suspect.primary});
+    }
     const auto guard = rows_.lock_rows(*shape, suspects);
     AWAIT_OK(rows_.read_both(shape, suspects));
     AWAIT_OK(leave_out_awaited(shape, suspects));
@@ -217,6 +234,11 @@ Task<Status> HeldRepair::repair_step(ShapePtr shape, Suspects suspects) {
     }
 
     AWAIT_OK(rows_.keep_repairable(shape, suspects));
+    for (auto& suspect : *suspects) {
+        const auto earlier = std::ranges::find(probed, suspect.key, &RowItem::key);
+        if (earlier != probed.end() && suspect.primary && rows_.same(*shape, earlier->image, suspect.primary))
+            suspect.primary = std::move(earlier->image);
+    }
     CellRepair cells(rows_);
     AWAIT_OK(cells.repair_gently(shape, suspects));
     if (has_cells) {
@@ -264,7 +286,7 @@ Task<Status> HeldRepair::copy_step(ShapePtr shape, Suspects suspects) {
             if (suspect.primary && !take_expiries(image_or_nothing(scanned[i]), *suspect.primary))
                 changed.push_back({&suspect.key, &*suspect.primary});
         }
-        AWAIT_OK(find_element_expiries(&work_, shape, std::move(changed)));
+        AWAIT_OK(find_expiries(&work_, shape, std::move(changed)));
     }
     AWAIT_OK(rows_.keep_repairable(shape, suspects));
     auto writing =

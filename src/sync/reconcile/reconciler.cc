@@ -1,6 +1,7 @@
 #include "sync/reconcile/reconciler.h"
 
 #include <algorithm>
+#include <functional>
 #include <iterator>
 #include <utility>
 
@@ -17,6 +18,10 @@ constexpr int kConfirmRounds = 4;
 constexpr std::size_t kRowsPerHold = 16;
 /// Neighbouring rows are read with one request.
 constexpr std::size_t kNeighboursPerHold = 64;
+
+bool has_expiry(const WholeImage& list) {
+    return std::ranges::any_of(list.expiries, std::identity());
+}
 
 }  // namespace
 
@@ -140,7 +145,8 @@ Task<Status> Reconciler::bring_wholes(ShapePtr shape, std::vector<RowItem> rows,
             // owes a resync of its row, as every write to a list does. A counter update owes nothing.
             AWAIT_OK(rows_.read_shadow_neighbours(shape, batch));
             for (auto& suspect : *batch) {
-                if (expiries != ExpirySource::rule || last_list_expiry(*suspect.primary) == 0) continue;
+                const bool may_lack_ttls = expiries == ExpirySource::rule || expiries == ExpirySource::probe;
+                if (!may_lack_ttls || std::ranges::none_of(suspect.primary->wholes, has_expiry)) continue;
                 for (const auto& list : image_or_nothing(suspect.shadow).wholes)
                     suspect.doubts[list.column] = work_.pair.unknown_timestamp;
             }

@@ -26,7 +26,8 @@ class Reconciler {
     /// Returns false if the row needs examine(), since the shadow has something that is surplus or newer.
     Task<Result<bool>> follow(ShapePtr shape, RowKey key);
     /// Copies the lists and counters of these rows of the primary where the shadow does not have them. With
-    /// ExpirySource::rule it also rewrites equal lists that expire: an earlier copy may have left out their TTL.
+    /// ExpirySource::rule or probe it also rewrites equal lists that expire: an earlier copy may have left out their
+    /// TTL.
     Task<Status> bring_wholes(ShapePtr shape, std::vector<RowItem> rows, ExpirySource expiries = ExpirySource::none);
 
   private:

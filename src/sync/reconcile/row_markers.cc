@@ -3,12 +3,14 @@
 #include <algorithm>
 #include <array>
 #include <iterator>
+#include <ranges>
 
 #include <fmt/format.h>
 
 #include "sync/evidence/shadow_values.h"
 #include "sync/io/row_stream.h"
 #include "sync/io/truncation.h"
+#include "sync/reconcile/element_expiry.h"
 #include "sync/reconcile/row_comparer.h"
 #include "sync/rows/row_writes.h"
 
@@ -44,11 +46,16 @@ void postpone_all(std::vector<RowKey>& keys, RowMarkers::Ends& ends, std::string
     ends.obstacle = std::move(obstacle);
 }
 
-Task<Status> write_markers(Work& work, const ShapePtr& shape, const std::vector<RowKey>& keys, std::int64_t at) {
-    const WriteTimes times{work.wall_seconds(), work.pair.unknown_timestamp, at};
+using MarkerExpiries = std::map<RowKey, std::int64_t, KeyOnlyRows::KeyOrder>;
+
+Task<Status> write_markers(Work& work, const ShapePtr& shape, const std::vector<RowKey>& keys,
+                           const MarkerExpiries& expiries, std::int64_t at) {
+    WriteTimes times{work.wall_seconds(), work.pair.unknown_timestamp, at};
     auto writes = std::make_shared<std::vector<KeyedWrite>>();
     for (const auto& key : keys) {
         work.note_guess(key, at);
+        const auto known = expiries.find(key);
+        times.marker_expires = known == expiries.end() ? 0 : known->second;
         for (auto& write : plan_writes(*shape, key, {}, Marker::by_insert, times).writes)
             writes->push_back({shape, key, std::move(write)});
     }
@@ -105,6 +112,26 @@ void RowMarkers::record_guesses(const TableShape& shape, std::vector<RowKey> key
         work_.wall_micros());
 }
 
+bool RowMarkers::is_read(const TableShape& shape, const RowKey& key, const RowImage& row) const {
+    if (!row.marker_expires) return false;
+    // A guess on the primary looks permanent.
+    return *row.marker_expires != 0 ||
+           !(work_.options.may_have_copied_primary || may_be_guess(shape, key, work_.pair.primary));
+}
+
+bool RowMarkers::may_have_guesses(const TableShape& shape) const {
+    const auto& options = work_.options;
+    const auto& table = shape.table();
+    const auto& seen = *options.evidence.observations;
+    const auto has_guesses = [&](routing::Side side) {
+        return seen.holds_for(Observation::guessed_markers_on(side), table.keyspace, table.name, work_.pair.scope_id) ||
+               !shows_markers(options.evidence, work_.on(side).session(), table);
+    };
+    return options.is_preloaded || options.may_have_copied_primary ||
+           std::ranges::any_of(routing::kSides, has_guesses) ||
+           seen.contains({Observation::Kind::cell_removal, table.keyspace, table.name});
+}
+
 std::optional<routing::Side> RowMarkers::may_have_ended(const TableShape& shape, const RowKey& key,
                                                         const std::optional<RowImage>& primary,
                                                         const std::optional<RowImage>& shadow) const {
@@ -153,7 +180,16 @@ Task<Result<std::vector<RowKey>>> RowMarkers::missing(ShapePtr shape, std::vecto
     co_return out;
 }
 
-Task<Status> RowMarkers::begin(ShapePtr shape, std::vector<RowKey> keys) {
+Task<Status> RowMarkers::begin(ShapePtr shape, std::vector<RowItem> rows) {
+    std::vector<RowKey> keys;
+    MarkerExpiries expiries;
+    for (auto& row : rows) {
+        if (is_read(*shape, row.key, row.image)) {
+            expiries.emplace(std::move(row.key), *row.image.marker_expires);
+        } else {
+            keys.push_back(std::move(row.key));
+        }
+    }
     // A missing original may have expired. The search or a verify decides that, and a repeated copy ends no doubt.
     std::erase_if(keys, [&](const RowKey& key) {
         return work_.options.repeats_copy && has_probably_expired(*shape, key, work_.pair.primary);
@@ -165,11 +201,12 @@ Task<Status> RowMarkers::begin(ShapePtr shape, std::vector<RowKey> keys) {
     AWAIT_VALUE(guesses, missing(shape, std::move(guesses)));
     std::ranges::move(guesses, std::back_inserter(keys));
     record_guesses(*shape, keys);
+    keys.append_range(std::views::keys(expiries));
     // A marker from files or from an earlier move would hide a lower one, and end the row by a TTL that may be out of
     // date.
     const auto highest = work_.pair.unknown_timestamp;
     if (work_.options.is_preloaded) {
-        AWAIT_OK(write_markers(work_, shape, keys, highest));
+        AWAIT_OK(write_markers(work_, shape, keys, expiries, highest));
         co_return ok();
     }
     if (work_.options.evidence.observations->contains(
@@ -183,12 +220,12 @@ Task<Status> RowMarkers::begin(ShapePtr shape, std::vector<RowKey> keys) {
                 present.push_back(std::move(key));
             }
         }
-        AWAIT_OK(write_markers(work_, shape, present, highest));
+        AWAIT_OK(write_markers(work_, shape, present, expiries, highest));
         keys = std::move(absent);
     }
     for (const auto at : marker_times(highest)) {
         if (keys.empty()) co_return ok();
-        AWAIT_OK(write_markers(work_, shape, keys, at));
+        AWAIT_OK(write_markers(work_, shape, keys, expiries, at));
         AWAIT_VALUE(keys, missing(shape, std::move(keys)));
     }
     co_return ok();  // what is still missing was deleted since: the clients' deletion is on both clusters
@@ -202,19 +239,21 @@ Task<Status> RowMarkers::fill_gaps(ShapePtr shape, const std::vector<RowItem>* r
             const auto earliest = std::ranges::min_element(
                 cells, {}, [](const CellImage& cell) { return cell.written.value_or(INT64_MAX); });
             if (!row->key.is_static && earliest != cells.end() && earliest->written > work_.pair.unknown_timestamp)
-                tasks.push_back(fill_gap(shape, &row->key, &*earliest));
+                tasks.push_back(fill_gap(shape, &*row, &*earliest));
         }
         AWAIT_OK(all_succeed(std::move(tasks)));
     }
     co_return ok();
 }
 
-Task<Status> RowMarkers::fill_gap(ShapePtr shape, const RowKey* key, const CellImage* earliest) {
+Task<Status> RowMarkers::fill_gap(ShapePtr shape, const RowItem* row, const CellImage* earliest) {
+    const auto* key = &row->key;
     std::optional<RowImage> shadow;
     AWAIT_OK(read_row(shape, &work_.to, key, &shadow, std::nullopt));
     // A marker with a TTL must not replace one that the shadow may have without.
     if (shadow && (shadow->newest() >= earliest->written || earliest->expires != 0)) co_return ok();
-    const WriteTimes times{work_.wall_seconds(), work_.pair.unknown_timestamp};
+    WriteTimes times{work_.wall_seconds(), work_.pair.unknown_timestamp};
+    times.marker_expires = row->image.marker_expires;
     auto writes = std::make_shared<std::vector<KeyedWrite>>();
     for (auto& write : plan_writes(*shape, *key, {earliest}, Marker::by_insert, times).writes)
         writes->push_back({shape, *key, std::move(write)});
@@ -233,6 +272,10 @@ std::int64_t RowMarkers::deletion_time(const TableShape& shape, const RowKey& ke
 Task<Result<RowMarkers::Ends>> RowMarkers::end(ShapePtr shape, std::vector<RowKey> keys, routing::Side on) {
     on_ = on;
     Ends ends;
+    if (is_on_primary() && !may_have_guesses(*shape)) {
+        ends.newer = std::move(keys);
+        co_return ends;
+    }
     leave_interrupted(*shape, keys, ends);
     bool is_saved = false;
     bool reaches_every_guess = true;

@@ -20,10 +20,10 @@ std::vector<RowKey> record_key_only(const Evidence& evidence, routing::ScopeId s
 
 /// Markers of rows that were copied: their beginning, and their end.
 ///
-/// No SELECT shows whether a row has a marker, nor its time and TTL, so what copies and repairs write is a guess
-/// (plan_writes). The guesses are on WorkOptions::copied_side, unless KeyOnlyRows knows better. What clients wrote
-/// since is the same on both clusters. So a key-only row that only the cluster with the guess has should have ended:
-/// the original had a TTL, or the row never had a marker and went with its last cell.
+/// No SELECT shows whether a row has a marker, nor its time and TTL. What copies and repairs write is a guess, unless
+/// find_expiries() has read it. The guesses are on WorkOptions::copied_side, unless KeyOnlyRows knows better. What
+/// clients wrote since is the same on both clusters. So a key-only row that only the cluster with the guess has should
+/// have ended: the original had a TTL, or the row never had a marker and went with its last cell.
 ///
 /// The row is saved for undo, and then deleted at the lowest time that does it. On the primary, that time is at most
 /// that of the guess. The WriteGuard has to confirm the proof, unless a verify deletes on the shadow. A client's later
@@ -35,8 +35,13 @@ class RowMarkers {
     /// Records that the shadow gets guessed markers for these rows. See KeyOnlyRows::Guess for `timestamp`.
     void record_guesses(const TableShape& shape, std::vector<RowKey> keys, std::int64_t timestamp = 0) const;
 
+    /// Whether the primary has shown when the row's original marker ends.
+    bool is_read(const TableShape& shape, const RowKey& key, const RowImage& row) const;
+    /// False if every copied marker of the table has the TTL of its original.
+    bool may_have_guesses(const TableShape& shape) const;
+
     /// For a copy: writes rows that are their key alone to the shadow, each at the lowest time at which it is there.
-    Task<Status> begin(ShapePtr shape, std::vector<RowKey> keys);
+    Task<Status> begin(ShapePtr shape, std::vector<RowItem> rows);
     /// For a copy, before it writes these rows, while WorkOptions::has_gaps. The INSERT of a row may be in a gap, and a
     /// deletion before it would hide the copy's marker. A row that was written since shadowing began, and of which the
     /// shadow has no current cell, therefore gets the marker that a resync would give it.
@@ -71,7 +76,7 @@ class RowMarkers {
     Task<Result<Ends>> end(ShapePtr shape, std::vector<RowKey> keys, routing::Side on);
 
   private:
-    Task<Status> fill_gap(ShapePtr shape, const RowKey* key, const CellImage* earliest);
+    Task<Status> fill_gap(ShapePtr shape, const RowItem* row, const CellImage* earliest);
     /// `keys` without those that the shadow has.
     Task<Result<std::vector<RowKey>>> missing(ShapePtr shape, std::vector<RowKey> keys);
     // The steps of end(). Each moves the keys that must not be deleted to `ends`.

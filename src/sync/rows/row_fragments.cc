@@ -181,10 +181,24 @@ Status RowFragments::add(const TableShape& shape, bool is_static, std::string_vi
             TRY(auto cells, fragment_cells(*column));
             columns_[i].push_back(std::move(cells));
         }
+        // The fragment of a range tombstone may be the end of a range before the row.
+        for (const auto* name : {"tombstone", "marker"}) {
+            const auto* part = is_static || columns == nullptr ? nullptr : document.as_object().if_contains(name);
+            if (part == nullptr || part->as_object().empty()) continue;
+            Cell cell{.is_live = std::string_view(name) == "marker", .written = part->at("timestamp").as_int64()};
+            if (const auto* expiry = part->as_object().if_contains("expiry")) {
+                TRY(cell.expires, fragment_seconds(std::string(expiry->as_string())));
+            }
+            if (!marker_ || supersedes(cell, *marker_)) marker_ = cell;
+        }
         return ok();
     } catch (const std::exception& error) {
         return fail(Errc::malformed, fmt::format("the format of its fragments is unknown: {}", error.what()));
     }
+}
+
+std::optional<std::int64_t> RowFragments::marker_expiry() const {
+    return marker_ && marker_->is_live ? std::optional(marker_->expires) : std::nullopt;
 }
 
 const RowFragments::Versions& RowFragments::versions_of(std::size_t column) const {

@@ -1,8 +1,10 @@
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
@@ -46,16 +48,25 @@ class RowFragments {
     bool date_elements(const TableShape& shape, RowImage& row, const RowImage& later, std::int64_t now_seconds) const;
     /// `list` must have been the same before and after the fragments were read.
     bool date_list(const TableShape& shape, WholeImage& list, std::int64_t now_seconds) const;
+    /// The expiry of the newest row marker, or 0 if it shows none. Nothing if there is none above the row's tombstones.
+    std::optional<std::int64_t> marker_expiry() const;
 
   private:
     const Versions& versions_of(std::size_t column) const;
 
     std::map<std::size_t, Versions> columns_;
+    std::optional<Cell> marker_;  ///< or the tombstone that covers it
 };
 
 /// An element whose times are hidden, and that is not known to be gone.
 inline bool lacks_times(const CellImage& cell) {
     return cell.is_element && !cell.written && cell.expires == 0;
+}
+inline bool lacks_expiries(const WholeImage& list) {
+    return list.times.empty() && list.expiries.empty();
+}
+inline bool has_hidden_elements(const RowImage& row) {
+    return std::ranges::any_of(row.cells, lacks_times) || std::ranges::any_of(row.wholes, lacks_expiries);
 }
 
 }  // namespace penumbra::sync

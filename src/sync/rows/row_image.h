@@ -35,7 +35,7 @@ struct WholeImage {
         bool operator==(const Times&) const = default;
     };
     std::vector<Times> times;                 ///< one per element of a list, where the cluster shows them
-    std::vector<std::int64_t> expiries = {};  ///< one per element, in place of `times`: see find_element_expiries()
+    std::vector<std::int64_t> expiries = {};  ///< one per element, in place of `times`: see find_expiries()
     bool operator==(const WholeImage&) const = default;
 };
 
@@ -52,7 +52,14 @@ struct RowKey {
 struct RowImage {
     std::vector<CellImage> cells;    ///< by column, then element in the order of its type
     std::vector<WholeImage> wholes;  ///< by column
+    /// When the row marker expires, if it outlives the cells and find_expiries() has read that. 0: never.
+    std::optional<std::int64_t> marker_expires = std::nullopt;
+    bool is_probed = false;  ///< probe_expiries() has set all expiries
 
+    /// When its last cell or element expires. 0 if it has none, or one of them stays or hides its expiry.
+    std::int64_t last_expiry() const;
+    /// Whether a marker with this expiry keeps the row after its cells. 0: never.
+    bool is_outlived_by(std::int64_t expires) const;
     /// Of all cells and list elements whose time is known.
     std::optional<std::int64_t> newest() const;
     bool operator==(const RowImage&) const = default;
@@ -61,6 +68,11 @@ struct RowImage {
 struct RowItem {
     RowKey key;
     RowImage image;
+};
+
+struct RowRef {
+    const RowKey* key;
+    RowImage* image;
 };
 
 }  // namespace penumbra::sync

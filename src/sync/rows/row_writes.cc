@@ -161,7 +161,13 @@ WritePlan plan_writes(const TableShape& shape, const RowKey& key, const std::vec
     }
     auto groups = grouped(std::move(living));
     if (marker != Marker::none && !key.is_static) {
-        if (groups.empty()) {
+        if (const auto expires = times.marker_expires) {
+            auto at = groups.empty() ? times.all.value_or(times.unknown) : groups.front().first.first;
+            if (times.replaces_marker && !groups.empty()) ++at;
+            if (marker == Marker::as_before) at = std::min(at, times.unknown);
+            if (*expires == 0 || *expires > times.now_seconds)
+                plan.writes.push_back(insert_of(shape, key, {at, *expires}, {}, times.now_seconds));
+        } else if (groups.empty()) {
             // Everything had run out: then so has the row. A row that is its key alone had nothing to run out.
             const auto overdue = times.now_seconds - times.key_only_expires;
             const bool ends_now = times.key_only_expires != 0 && overdue >= 0 && overdue < kClocksApart;
@@ -216,7 +222,8 @@ const std::string& InsertTexts::of(const TableShape& shape, std::size_t key, con
 
 std::optional<Write> plan_one_insert(const TableShape& shape, const RowKey& key, std::vector<CellImage>& cells,
                                      WriteTimes times, InsertTexts& texts) {
-    if (cells.empty() || key.is_static || times.all || shape.table().compact != cql::Compact::no) return std::nullopt;
+    if (cells.empty() || key.is_static || times.all || times.marker_expires) return std::nullopt;
+    if (shape.table().compact != cql::Compact::no) return std::nullopt;
     const auto written = cells.front().written;
     const auto expires = cells.front().expires;
     if (!written || *written > times.unknown || (expires != 0 && expires <= times.now_seconds)) return std::nullopt;

@@ -49,6 +49,8 @@ struct WriteTimes {
     std::int64_t unknown = 0;              ///< for cells whose time is not shown, and markers of rows without cells
     std::optional<std::int64_t> all = {};  ///< every cell at this time instead of its own
     std::int64_t key_only_expires = 0;     ///< wall clock, seconds: of a row without cells, where that is known
+    std::optional<std::int64_t> marker_expires = {};  ///< see RowImage. It replaces every guess of the marker's TTL.
+    bool replaces_marker = false;  ///< An earlier copy may have written another TTL, which would win at the same time.
 };
 
 /// Times to write a guessed marker at, one after the other until the row is there, and to delete it at. At the first

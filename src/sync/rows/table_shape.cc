@@ -61,20 +61,6 @@ constexpr std::size_t kUsualCells = 8;
 
 }  // namespace
 
-std::optional<std::int64_t> RowImage::newest() const {
-    std::optional<std::int64_t> newest;
-    const auto see = [&](std::int64_t time) {
-        if (!newest || time > *newest) newest = time;
-    };
-    for (const auto& cell : cells) {
-        if (cell.written) see(*cell.written);
-    }
-    for (const auto& whole : wholes) {
-        for (const auto& times : whole.times) see(times.written);
-    }
-    return newest;
-}
-
 Result<ShapePtr> TableShape::make(const cql::Table& table, const cql::Table& other, const routing::Scope& scope,
                                   const routing::TenantColumns& tenant_column, const cql::Table* base) {
     if (!table.unreadable.empty()) return fail(Errc::conflict, table.unreadable);

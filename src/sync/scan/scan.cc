@@ -277,6 +277,11 @@ bool Scan::may_lease(const Running& running) const {
     // A member does not know that the shadow may have markers with a TTL to replace: see RowMarkers::begin().
     const Observation marker_ttl{Observation::Kind::marker_ttl, shape.table().keyspace, shape.table().name};
     if (reads_ == Reads::primary && work_.options.evidence.observations->contains(marker_ttl)) return false;
+    // The leader would find a member's lists equal, although the shadow's may lack their TTLs.
+    if (reads_ == Reads::primary && work_.options.repeats_copy &&
+        std::ranges::contains(shape.columns(), cql::TypeKind::list,
+                              [](const auto& column) { return column.type->kind; }))
+        return false;
     return options_.lessor && !is_retrying_ && options_.lessor->members() > 0 && !shape.table().is_counter &&
            (reads_ == Reads::both || shape.tombstone_life() >= kMinTombstoneLife) &&
            table.useless_leases < std::max(kUselessLeasesAllowed, table.leases / 2);

@@ -47,6 +47,7 @@ Words flags_of(const Features& features, Dice& dice, const Site& source, const S
         set("--expected-clients", "*");
         set("--verify.standby-rows-per-second", "0");
     }
+    if (!features.has(Feature::probes)) set("--probe-ttls", "off");
     set("--log-format", "text");
     set("--shards", dice.pick({"1", "1", "2"}));
     if (features.has(Feature::routes)) {

@@ -73,6 +73,7 @@ constexpr auto kOdds = std::to_array<FeatureOdds>({
     {Feature::record_refused, "record_refused", kOnlyByName},        // full disks refuse the record too; see draw()
     {Feature::server_timestamps, "server_timestamps", kOnlyByName},  // nodes date writes as Cassandra does; see draw()
     {Feature::skewed_clusters, "skewed_clusters", kOnlyByName},      // within allowed-skew; see draw()
+    {Feature::probes, "probes", kOnlyByName},                        // probe-ttls has its default; see draw()
 });
 
 /// A feature gives another one a further chance. The rules apply in this order.
@@ -115,6 +116,7 @@ Features Features::draw(std::uint64_t seed) {
     bit(Feature::bypassing_writer) = Dice(seed ^ 0xB1FA).percent(features.has(Feature::standby) ? 30 : 8);
     bit(Feature::returning_site) = Dice(seed ^ 0x517E).percent(12);
     bit(Feature::record_refused) = Dice(seed ^ 0xF011).percent(50);
+    bit(Feature::probes) = Dice(seed ^ 0x960B).percent(75);
     // The continuous verify reads the cold table, which would hide a needless scan.
     bit(Feature::default_watches) = Dice(seed ^ 0xDEFA).percent(70) && !features.has(Feature::cold_table);
     // The server dates a conditional write, so even one cluster loses writes that a skewed client mixes with it.

@@ -69,6 +69,7 @@ enum class Feature : std::uint8_t {
     record_refused,
     server_timestamps,
     skewed_clusters,
+    probes,
 };
 
 /// Each seed turns on a random subset, so that rare combinations are frequent in some rounds.

@@ -193,6 +193,21 @@ TEST_F(WriteGuardTest, AReadMustBeASelect) {
     EXPECT_TRUE(session.sent.empty());
 }
 
+TEST_F(WriteGuardTest, AReadAtAnotherTimeMustNotStartAReadRepair) {
+    const GuardedSession guarded(session);
+    const auto is_sent = [&](std::string_view text, cql::Consistency consistency) {
+        Bytes frame;
+        cql::encode_query(frame, {.version = cql::ProtocolVersion::v5}, text,
+                          {.consistency = consistency, .now_in_seconds = INT32_MAX - 1});
+        const auto read =
+            loop.run<Result<cql::Rows>>([&] { return guarded.select_frame({}, frame, Deadline::never()); });
+        return read || !read.error().what.contains("changes nothing");
+    };
+    EXPECT_FALSE(is_sent("SELECT k FROM ks.t WHERE k = 1", cql::Consistency::local_one));
+    EXPECT_FALSE(is_sent("SELECT k FROM ks.t WHERE token(k) > 1", cql::Consistency::local_quorum));
+    EXPECT_TRUE(is_sent("SELECT k FROM ks.t WHERE token(k) > 1", cql::Consistency::local_one));
+}
+
 TEST_F(WriteGuardTest, AWriteWithoutAKeyRequiresAScopeWithRowsOfTheTable) {
     routing::Scope elsewhere;
     elsewhere.allow = {routing::TablePattern::parse("other.*").value()};

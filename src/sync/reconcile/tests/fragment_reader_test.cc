@@ -71,12 +71,12 @@ class FragmentReplicas : public ::testing::Test {
         return testing::answered(rows);
     }
     std::vector<RowRef> date(const std::vector<RowRef>& rows) {
-        const auto undated = loop.run<Result<std::vector<RowRef>>>([&] {
+        const auto undated = loop.run<Result<UndatedRows>>([&] {
             work = std::make_unique<Work>(Pair{from, to, traffic, range_lock, routing::ScopeId(1), {}, ""},
                                           WorkOptions(), *stop);
             return date_by_fragments(work.get(), TableShape::make(table, table, {}, "").value(), rows);
         });
-        return undated.value();
+        return undated.value().elements;
     }
     /// The write time that the element gets.
     std::optional<std::int64_t> dated() {
@@ -126,7 +126,7 @@ TEST_F(FragmentReplicas, AreReadUntilTheClusterHasEnabledWriteTimesOfElements) {
         WorkOptions options;
         options.evidence.probes_ttls = true;
         work = std::make_unique<Work>(Pair{from, to, traffic, range_lock, routing::ScopeId(1), {}, ""}, options, *stop);
-        return find_element_expiries(work.get(), TableShape::make(table, table, {}, "").value(), {{&key, &image}});
+        return find_expiries(work.get(), TableShape::make(table, table, {}, "").value(), {{&key, &image}});
     });
     ASSERT_TRUE(source) << source.error().what;
     EXPECT_TRUE(from.asked.front().text.contains("WRITETIME"));
@@ -231,7 +231,7 @@ TEST_F(FragmentReplicas, WithoutFragmentsTheRuleOfTheTableGivesTheExpiry) {
         const auto source = loop.run<Result<ExpirySource>>([&] {
             work = std::make_unique<Work>(Pair{from, to, traffic, range_lock, routing::ScopeId(1), {}, ""}, options,
                                           *stop);
-            return find_element_expiries(work.get(), shape, {{&key, &row}});
+            return find_expiries(work.get(), shape, {{&key, &row}});
         });
         EXPECT_EQ(source.value(), rule == "none" ? ExpirySource::none : ExpirySource::rule);
         return row;

@@ -116,7 +116,7 @@ class RowMarkersTest : public ::testing::Test {
         const auto done = loop.run<Status>([&] {
             begin(routing::Side::source, Fix::repair);
             markers = std::make_unique<RowMarkers>(*work);
-            return markers->begin(seen(), {key});
+            return markers->begin(seen(), {{key, {}}});
         });
         EXPECT_TRUE(done);
     }

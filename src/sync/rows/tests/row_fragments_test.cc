@@ -43,6 +43,19 @@ struct Fragments : ::testing::Test {
     RowFragments fragments;
 };
 
+TEST_F(Fragments, TheNewestMarkerCountsUnlessATombstoneCoversIt) {
+    const auto after = [&](std::string_view metadata) {
+        EXPECT_TRUE(fragments.add(*shape, false, metadata));
+        return fragments.marker_expiry();
+    };
+    EXPECT_EQ(after(R"({"columns":{}})"), std::nullopt);
+    EXPECT_EQ(after(R"({"marker":{"timestamp":5,"ttl":"60s","expiry":"2023-06-30 11:01:48z"},"columns":{}})"),
+              kNow + 60);
+    EXPECT_EQ(after(R"({"marker":{"timestamp":4},"columns":{}})"), kNow + 60);
+    EXPECT_EQ(after(R"({"tombstone":{"timestamp":5},"shadowable_tombstone":{},"columns":{}})"), std::nullopt);
+    EXPECT_EQ(after(R"({"tombstone":{},"marker":{"timestamp":6},"columns":{}})"), 0);
+}
+
 TEST_F(Fragments, TheQueryBoundsEachSource) {
     const RowKey first{{}, cql::encode_int(1), false, {cql::encode_text("z")}};
     const RowKey last{{}, cql::encode_int(1), false, {cql::encode_text("a")}};
