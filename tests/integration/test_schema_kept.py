@@ -183,8 +183,9 @@ def test_what_the_target_lacks_is_seen_and_made(penumbra, both, target, connect,
     assert f"schema copy --table {keyspace}.users" in refused.value.out
     assert "CREATE INDEX" in process.cli("schema", "copy", "--table", f"{keyspace}.users", "--dry-run")
     assert "created" in process.cli("schema", "copy", "--table", f"{keyspace}.users")
-    copies = process.http("GET", "/v1/audit?command=schema+copy")[1]["audit"]
-    assert [one["outcome"] for one in copies] == ["done", "done"], "the statement and the copy, but no dry run"
+    for command in ("take+tables", "schema+copy"):
+        entries = process.http("GET", f"/v1/audit?command={command}")[1]["audit"]
+        assert [one["outcome"] for one in entries] == ["done"], "a dry run has no entry"
     process.cli("schema", "diff")
     process.cli("switch", "m", "--to", "shadow_async")
     assert connect(target).execute(f"SELECT id FROM {keyspace}.users WHERE mail = 'a@x'").one() is None

@@ -315,7 +315,7 @@ Task<Result<std::set<TableName>>> ScopeService::take_tables(std::vector<std::str
     for (const auto& [id, rows] : gains) book_.note(id, event::TableChanged{"it took a table of the target", rows});
     const auto stored = co_await book_.flush();
     co_await routes_.publish();
-    auto entry = done_entry("schema copy", std::move(by));
+    auto entry = done_entry("take tables", std::move(by));
     entry.reason = fmt::format("took {} of the target", fmt::join(patterns, ", "));
     if (!stored) {
         entry.outcome = "failed";

@@ -248,6 +248,8 @@ TEST(LeftBehind, ARefusedSchemaCopyIsNotAuditedAsDone) {
         EXPECT_EQ(result.status, 1);
         EXPECT_THAT(result.output, HasSubstr("refused"));
         EXPECT_THAT(clicks.outcomes_of("schema copy"), testing::ElementsAre("failed", "done"));
+        EXPECT_EQ(world.command({"schema", "copy", "--table", "shop.clicks"}).status, 1);
+        EXPECT_THAT(clicks.outcomes_of("schema copy"), testing::ElementsAre("failed", "failed", "done"));
     });
 }
 
