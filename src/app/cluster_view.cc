@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "app/commands/cluster_survey.h"
 #include "control/monitors/replica_doubts.h"
 #include "cql/protocol/error_message.h"
 #include "cql/protocol/requests.h"
@@ -203,17 +204,7 @@ Task<std::vector<std::string>> LiveClusterView::versions(Deadline by) {
 }
 
 Task<Result<cluster::OwnRights>> LiveClusterView::rights(Deadline by) {
-    if (cluster_.authenticator())
-        co_return co_await cluster::read_own_rights(session_.get(), cluster_.options().pool.credentials.username, by);
-    // Without a name the user comes from our certificate, or the cluster checks no logins.
-    cluster::QueryOptions options;
-    options.by = by;
-    const auto roles = co_await session_->execute("LIST ROLES", {}, options);
-    if (!roles && roles.error().code == Errc::server) co_return cluster::OwnRights{{}, true, {}};
-    if (!roles) co_return fail(roles.error());
-    co_return fail(Errc::unsupported,
-                   "the cluster takes Penumbra's role from a certificate, so the role's name is "
-                   "unknown");
+    return own_rights_on(&cluster_, session_.get(), by);
 }
 
 Task<cluster::OtherClients> LiveClusterView::other_clients(Nanos max_age, Deadline by) {

@@ -15,6 +15,7 @@ def test_init_keeps_a_password_out_of_the_settings(penumbra, source, target, tmp
     printed = cli(*init, target.contact_point, "--source-user", "null", "--source-password", "p#1: x",
                   "--shadow-consistency", "LOCAL_QUORUM", "--journal.quota", "20Gi")
     assert f"penumbra serve --config '{file}'" in printed
+    assert "have every permission that a move requires" in printed
     assert "p#1" not in printed + file.read_text()
     password = tmp_path / "source-password"
     assert password.read_text() == "p#1: x\n" and password.stat().st_mode & 0o077 == 0

@@ -151,7 +151,7 @@ def test_a_wrong_password_of_ours_is_said(penumbra, guarded) -> None:
 
 
 @pytest.mark.slow
-def test_check_names_the_grants_that_are_missing(penumbra, guarded) -> None:
+def test_check_names_the_grants_that_are_missing(penumbra, guarded, tmp_path) -> None:
     """What it prints is pasted into cqlsh, and solves it."""
     source, target = guarded
     sessions = {"source": support.connect(source.contact_point, auth_provider=SUPERUSER),
@@ -166,7 +166,11 @@ def test_check_names_the_grants_that_are_missing(penumbra, guarded) -> None:
         process.cli("check", "-o", "json")
     assert refused.value.code == 1
     found = {one["check"]: one for one in refused.value.json["checks"]}
+    printed = process.cli("init", "--output", str(tmp_path / "penumbra.yaml"), *process.serve_flags())
+    scripts = dict(zip(sessions, printed.split("-- ON THE ")[1:], strict=True))
     for side, session in sessions.items():
+        asked = re.findall(r"GRANT [^;]+;", found[f"{side}_rights"]["detail"] + found[f"{side}_roles"]["detail"])
+        assert set(asked) <= set(scripts[side].splitlines()) and "penumbra.penumbra_record" in scripts[side]
         assert found[f"{side}_version"]["verdict"] == "good", found
         assert found[f"{side}_rights"]["verdict"] == "problem", found
         grants = re.findall(r"GRANT [^;]+;", found[f"{side}_rights"]["detail"])

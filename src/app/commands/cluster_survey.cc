@@ -16,6 +16,7 @@
 #include "cluster/clients.h"
 #include "cluster/cluster.h"
 #include "control/readiness/cluster_probe.h"
+#include "control/record/record_table.h"
 #include "runtime/async.h"
 
 namespace penumbra::app {
@@ -62,22 +63,41 @@ Task<std::vector<control::ClusterStatus::Down>> silent_nodes(cluster::Cluster* s
     co_return down;
 }
 
-Task<void> take_survey(cluster::ClusterOptions options, std::optional<Result<ClusterSurvey>>* outcome) {
+Task<Result<control::GrantFacts>> read_grant_facts(cluster::Cluster* surveyed, std::string record_keyspace) {
+    const auto session = surveyed->session();
+    const auto by = Deadline::in(Shard::here().clock(), surveyed->options().request_timeout);
+    control::GrantFacts facts;
+    AWAIT_VALUE(facts.own, own_rights_on(surveyed, session.get(), by));
+    if (facts.own.unlimited) co_return facts;
+    control::RecordTable record(*surveyed, record_keyspace);
+    const auto index = co_await record.read(std::string(control::RecordIndex::kPart));
+    facts.record_keyspace = std::move(record_keyspace);
+    facts.has_record = index || index.error().code != Errc::not_found;
+    facts.reads_client_routes = surveyed->topology()->has_client_routes;
+    facts.keyspace_map = surveyed->options().pool.keyspace_map;
+    co_return facts;
+}
+
+/// It reads the grants if it gets a `record_keyspace`.
+Task<void> take_survey(cluster::ClusterOptions options, std::optional<std::string> record_keyspace,
+                       std::optional<Result<ClusterSurvey>>* outcome) {
     auto& shard = Shard::here();
     const auto by = Deadline::in(shard.clock(), options.pool.connect_timeout + options.request_timeout);
     cluster::Cluster surveyed(std::move(options), shard, std::vector<Shard*>{&shard});
     const auto started = co_await surveyed.start(by);
     Result<control::RoleCatalog> roles = control::RoleCatalog();
+    Result<control::GrantFacts> grants = control::GrantFacts();
     std::vector<control::ClusterStatus::Down> down;
     if (started) {
         down = co_await silent_nodes(&surveyed);
         const auto probe = control::probe_of(surveyed);
         roles = co_await probe->access({}, Deadline::in(shard.clock(), surveyed.options().request_timeout));
+        if (record_keyspace) grants = co_await read_grant_facts(&surveyed, *record_keyspace);
     }
     co_await surveyed.stop();
     if (started) {
         outcome->emplace(ClusterSurvey{surveyed.topology(), surveyed.schema(), surveyed.round_trip(), std::move(roles),
-                                       std::move(down)});
+                                       std::move(down), std::move(grants)});
     } else {
         outcome->emplace(fail(started.error()));
     }
@@ -85,14 +105,29 @@ Task<void> take_survey(cluster::ClusterOptions options, std::optional<Result<Clu
 
 }  // namespace
 
-Result<ClusterSurvey> survey_cluster(const Settings& settings, routing::Side side) {
+Task<Result<cluster::OwnRights>> own_rights_on(cluster::Cluster* asked, cluster::Session* session, Deadline by) {
+    if (asked->authenticator())
+        co_return co_await cluster::read_own_rights(session, asked->options().pool.credentials.username, by);
+    // Without a name the user comes from our certificate, or the cluster checks no logins.
+    cluster::QueryOptions options;
+    options.by = by;
+    const auto roles = co_await session->execute("LIST ROLES", {}, options);
+    if (!roles && roles.error().code == Errc::server) co_return cluster::OwnRights{{}, true, {}};
+    if (!roles) co_return fail(roles.error());
+    co_return fail(Errc::unsupported,
+                   "the cluster takes Penumbra's role from a certificate, so the role's name is unknown");
+}
+
+Result<ClusterSurvey> survey_cluster(const Settings& settings, routing::Side side, WithGrants with_grants) {
     TRY(const auto options, survey_options(settings, side));
+    std::optional<std::string> record_keyspace;
+    if (with_grants == WithGrants::yes) record_keyspace = settings.record_keyspace();
     Shard shard("survey");
     Gate gate;
     std::optional<Result<ClusterSurvey>> outcome;
     bool begun = false;
     shard.run([&] {
-        if (!std::exchange(begun, true)) gate.spawn(take_survey(options, &outcome));
+        if (!std::exchange(begun, true)) gate.spawn(take_survey(options, record_keyspace, &outcome));
         return outcome.has_value() && gate.holders() == 0;
     });
     auto survey = std::move(outcome).value();

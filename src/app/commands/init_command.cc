@@ -44,7 +44,7 @@ constexpr const char* kInitHelp =
     "Every other flag of `penumbra serve` works too, such as --source-tls.ca, and goes into the file. Unless you give\n"
     "them, init chooses --listen, --state, --map-datacenter and --tenant-column. A password from a flag or the\n"
     "environment is stored in a file of its own. If the source has TLS, init names the settings that the other links\n"
-    "still lack. The clusters do not change.\n\n"
+    "still lack. It prints one script with the grants that Penumbra's users lack. The clusters do not change.\n\n"
     "Exit status: 0 the file is written; 1 it is not; 2 wrong usage.\n";
 
 /// The packaged service reads its settings here.
@@ -176,6 +176,19 @@ std::string describe_findings(const ClusterSurvey& source, const ClusterSurvey& 
     return text;
 }
 
+std::string describe_grants(const ClusterSurvey& source, const ClusterSurvey& target) {
+    std::string script;
+    for (const auto* survey : {&source, &target}) {
+        const auto part = survey->grants
+                              ? control::grant_script(survey->grants.value(), *survey->schema, *source.schema)
+                              : fmt::format("-- The permissions could not be read: {}\n",
+                                            cli::printable(survey->grants.error().what));
+        if (!part.empty()) script += fmt::format("\n-- ON THE {}\n{}", survey == &source ? "SOURCE" : "TARGET", part);
+    }
+    if (script.empty()) return "Penumbra's users have every permission that a move requires.\n";
+    return "Give Penumbra's users their permissions. Run each part as an administrator of its cluster:\n" + script;
+}
+
 std::string next_commands(const Settings& settings, const std::filesystem::path& output, const FileTexts& files) {
     std::string written;
     for (const auto& [path, text] : files) written += " " + shell_word(path);
@@ -210,8 +223,8 @@ void warn_of_clusters(const ClusterSurvey& source, const ClusterSurvey& target, 
 
 /// Returns what to print.
 Result<std::string> initialise(const Settings& given, const InitArguments& arguments) {
-    TRY(const auto source, survey_cluster(given, routing::Side::source));
-    TRY(const auto target, survey_cluster(given, routing::Side::target));
+    TRY(const auto source, survey_cluster(given, routing::Side::source, WithGrants::yes));
+    TRY(const auto target, survey_cluster(given, routing::Side::target, WithGrants::yes));
     TRY(const auto own, local_address_towards(source.topology->contact));
     TRY(auto proposal, propose_settings(given, source, target, own));
     warn_of_clusters(source, target, proposal);
@@ -235,7 +248,8 @@ Result<std::string> initialise(const Settings& given, const InitArguments& argum
     TRY(check_settings(completed));
     const auto files = compose_files(settings, proposal, arguments);
     TRY(write_files(files, arguments.overwrites));
-    return describe_findings(source, target, proposal) + "\n" + next_commands(settings, arguments.output, files);
+    return describe_findings(source, target, proposal) + "\n" + describe_grants(source, target) + "\n" +
+           next_commands(settings, arguments.output, files);
 }
 
 }  // namespace

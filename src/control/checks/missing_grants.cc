@@ -9,6 +9,8 @@
 #include <fmt/format.h>
 
 #include "cluster/stored_roles.h"
+#include "control/record/record_table.h"
+#include "cql/schema/record_table.h"
 #include "cql/types/type.h"
 
 namespace penumbra::control {
@@ -130,6 +132,31 @@ std::vector<std::string> missing_other_grants(const cluster::OwnRights& own, con
             grants.push_back(
                 grant_text(own, "CREATE", "ALL FUNCTIONS IN KEYSPACE " + cql::quote_identifier(function.keyspace)));
         }
+    }
+    return grants;
+}
+
+std::vector<std::string> missing_required_grants(const cluster::OwnRights& own, const cql::Schema& there,
+                                                 const std::vector<const cql::Table*>& tables,
+                                                 const std::vector<cql::Function>& functions,
+                                                 bool reads_client_routes) {
+    auto grants = missing_grants(own, there, tables);
+    const auto others = missing_other_grants(own, there, tables, functions, reads_client_routes);
+    grants.insert(grants.end(), others.begin(), others.end());
+    return grants;
+}
+
+std::vector<std::string> missing_record_grants(const cluster::OwnRights& own, std::string_view keyspace,
+                                               bool has_table) {
+    std::vector<std::string> grants;
+    if (own.unlimited) return grants;
+    // A GRANT on a table that does not exist is refused.
+    if (!has_table && !own.given.cover("CREATE", keyspace))
+        grants.push_back(grant_text(own, "CREATE", "ALL KEYSPACES"));
+    const auto table = fmt::format("TABLE {}.{}", cql::quote_identifier(keyspace), cql::kRecordTable);
+    for (const auto right : RecordTable::kRights) {
+        if (has_table && !own.given.cover(right, keyspace, cql::kRecordTable))
+            grants.push_back(grant_text(own, right, table));
     }
     return grants;
 }

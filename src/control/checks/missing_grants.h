@@ -1,6 +1,7 @@
 #pragma once
 
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "cluster/rights.h"
@@ -20,6 +21,15 @@ std::vector<std::string> missing_other_grants(const cluster::OwnRights& own, con
                                               const std::vector<const cql::Table*>& tables,
                                               const std::vector<cql::Function>& functions,
                                               bool reads_client_routes = false);
+
+/// Both lists above: no migration can do without them.
+std::vector<std::string> missing_required_grants(const cluster::OwnRights& own, const cql::Schema& there,
+                                                 const std::vector<const cql::Table*>& tables,
+                                                 const std::vector<cql::Function>& functions, bool reads_client_routes);
+
+/// The same for the record in `keyspace`. The creator of its table gets all rights on it.
+std::vector<std::string> missing_record_grants(const cluster::OwnRights& own, std::string_view keyspace,
+                                               bool has_table);
 
 /// The same for what a migration can do without: `rehearse`, an application's CREATE KEYSPACE, and the gates' reads of
 /// guardrails, of the ring and of tablets.

@@ -173,11 +173,9 @@ Task<Finding> about_rights(std::string about, ClusterView* cluster, const Moving
     const auto there = cluster->schema();
     std::vector<std::string> missing, later;
     if (own && there) {
-        missing = missing_grants(own.value(), *there, moving->now);
         const auto topology = cluster->status().topology;
-        std::ranges::move(missing_other_grants(own.value(), *there, moving->now, moving->functions,
-                                               topology && topology->has_client_routes),
-                          std::back_inserter(missing));
+        missing = missing_required_grants(own.value(), *there, moving->now, moving->functions,
+                                          topology && topology->has_client_routes);
         later = missing_grants(own.value(), *there, moving->later);
         // One paste gives everything. Alone, these rights are only advice.
         auto& list = missing.empty() ? later : missing;

@@ -18,6 +18,8 @@ std::string role_grant(const cluster::OwnRights& own, std::string_view what) {
     return fmt::format("GRANT {} TO {};", what, cql::quote_identifier(own.user));
 }
 
+}  // namespace
+
 std::vector<std::string> grants_to_read_roles(const cluster::OwnRights& own, const cql::Schema& there) {
     std::vector<std::string> grants;
     if (!own.given.has("DESCRIBE", "<all roles>")) grants.push_back(role_grant(own, "DESCRIBE ON ALL ROLES"));
@@ -32,7 +34,6 @@ std::vector<std::string> grants_to_read_roles(const cluster::OwnRights& own, con
     return grants;
 }
 
-/// A user can grant only the permissions that it has, and the roles may have any.
 std::vector<std::string> grants_to_copy_roles(const cluster::OwnRights& own, const cql::Schema& there) {
     std::vector<std::string> grants;
     const auto require = [&](std::string_view kind, const char* listed, std::initializer_list<const char*> rights) {
@@ -50,8 +51,6 @@ std::vector<std::string> grants_to_copy_roles(const cluster::OwnRights& own, con
         grants.push_back(fmt::format("ALTER ROLE {} WITH SUPERUSER = true;", cql::quote_identifier(own.user)));
     return grants;
 }
-
-}  // namespace
 
 std::string role_grant_advice(const cluster::OwnRights& own, const cql::Schema& there) {
     if (own.unlimited) return {};

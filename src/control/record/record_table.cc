@@ -21,7 +21,7 @@ RecordTable::RecordTable(cluster::Cluster& cluster, std::string keyspace)
       keyspace_(std::move(keyspace)),
       name_(fmt::format("{}.{}", cql::quote_identifier(keyspace_), cql::kRecordTable)) {}
 
-Error RecordTable::lacks(std::initializer_list<std::string_view> rights, std::string_view resource) const {
+Error RecordTable::lacks(std::span<const std::string_view> rights, std::string_view resource) const {
     const auto& user = cluster_.options().pool.credentials.username;
     std::string text = "Penumbra's user lacks a permission. Run there:";
     for (const auto right : rights)
@@ -41,7 +41,7 @@ Task<Result<cql::Rows>> RecordTable::run(std::string text, std::int64_t timestam
         rows = co_await session_->execute(text, {}, options);
     }
     if (!rows && cql::has_code(rows.error(), cql::ErrorCode::unauthorized))
-        co_return fail(lacks({"SELECT", "MODIFY"}, "TABLE " + name_));
+        co_return fail(lacks(kRights, "TABLE " + name_));
     co_return rows;
 }
 
@@ -125,8 +125,8 @@ Task<Status> RecordTable::run_ddl(std::string text, std::string resource) {
     const auto done = co_await cluster::read_on_node(session_.get(), chosen, std::move(text),
                                                      Deadline::in(Shard::here().clock(), kPatience));
     if (done) co_return ok();
-    co_return fail(cql::has_code(done.error(), cql::ErrorCode::unauthorized) ? lacks({"CREATE"}, resource)
-                                                                             : done.error());
+    static constexpr std::array<std::string_view, 1> kCreate{"CREATE"};
+    co_return fail(cql::has_code(done.error(), cql::ErrorCode::unauthorized) ? lacks(kCreate, resource) : done.error());
 }
 
 Task<Status> RecordTable::create() {

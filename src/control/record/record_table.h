@@ -1,9 +1,11 @@
 #pragma once
 
+#include <array>
 #include <cstdint>
 #include <map>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 
@@ -18,6 +20,8 @@ class RecordTable {
     /// Values by item. Nothing deletes the row.
     using Changes = std::map<std::string, std::optional<std::string>>;
     static constexpr Seconds kRequestTimeout{2};
+    /// What Penumbra's user requires on the table.
+    static constexpr std::array<std::string_view, 2> kRights{"SELECT", "MODIFY"};
 
     RecordTable(cluster::Cluster& cluster, std::string keyspace);
 
@@ -41,7 +45,7 @@ class RecordTable {
     Task<Status> run_ddl(std::string text, std::string resource);
     std::string insertion(std::string_view part, std::string_view item, std::string_view value) const;
     std::string deletion(std::string_view part, std::string_view item) const;
-    Error lacks(std::initializer_list<std::string_view> rights, std::string_view resource) const;
+    Error lacks(std::span<const std::string_view> rights, std::string_view resource) const;
     std::int64_t next_timestamp();
 
     cluster::Cluster& cluster_;
