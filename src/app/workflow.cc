@@ -87,6 +87,7 @@ void Workflow::apply_settings() {
     coordinator_->set_gate_choices(reads, settings_.expected_clients());
     coordinator_->set_failover_policy({settings_.failover_after(), settings_.failover_accept_reordering()});
     coordinator_->set_hold_timeout(settings_.hold_timeout());
+    coordinator_->set_copy_rate(settings_.copy_rate());
     readiness_->set_window(settings_.usage_window());
     readiness_->rights().configure(routing::primary_of(with_.default_phase()), {settings_.accept_new_rights()});
     // The server has checked the setting.

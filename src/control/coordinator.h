@@ -131,6 +131,7 @@ class Coordinator {
     const CoordinatorOptions& options() const { return options_; }
     /// For changes of phase that begin from now on.
     void set_hold_timeout(Nanos longest) { options_.hold_timeout = longest; }
+    void set_copy_rate(std::uint64_t rows_per_second) { options_.copy_rate = rows_per_second; }
     void set_gate_choices(UnmergeableReads reads, std::vector<std::string> expected_clients) {
         options_.unmergeable_reads = reads;
         options_.expected_clients = std::move(expected_clients);

@@ -37,6 +37,7 @@ struct CoordinatorOptions {
     Nanos replay_wait = Seconds(15);     ///< for the results of rejected writes that an operator sends again
     UnmergeableReads unmergeable_reads = UnmergeableReads::gate;
     std::vector<std::string> expected_clients;
+    std::uint64_t copy_rate = 0;      ///< rows per second of a job that has no pace of its own; 0: no limit
     std::uint64_t journal_quota = 0;  ///< compared with the disk at the start; 0: not told
     /// Told when the disk of the state directory is nearly full, and when it has room again: the journal then takes
     /// only what does not grow with the writes.

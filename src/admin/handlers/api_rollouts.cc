@@ -1,4 +1,5 @@
 #include <array>
+#include <cmath>
 
 #include <boost/json.hpp>
 #include <fmt/format.h>
@@ -68,6 +69,9 @@ Result<control::Rollouts::Request> parse_rollout(const http::Request& asked, con
     TRY(request.dry_run, body.boolean("dry_run"));
     if (!request.would_create.empty() && !request.dry_run)
         return fail(Errc::invalid_argument, "\"would_create\" requires \"dry_run\"");
+    TRY(request.new_tenants, body.texts("new_tenants"));
+    TRY(request.estimates, body.boolean("estimate"));
+    if (request.estimates && !request.dry_run) return fail(Errc::invalid_argument, "\"estimate\" requires \"dry_run\"");
     TRY(expectation, parse_expectation(body));
     TRY(body.finish());
     return request;
@@ -147,6 +151,23 @@ boost::json::object with_events(const Rollout& rollout, std::uint64_t after) {
     return out;
 }
 
+boost::json::object estimate_json(const control::Estimate& estimate) {
+    const bool is_unknown = estimate.tables == 0 && !estimate.unknown.empty();
+    const auto if_known = [is_unknown](auto number) {
+        return is_unknown ? boost::json::value() : boost::json::value(number);
+    };
+    boost::json::array passes;
+    for (const auto kind : estimate.passes) passes.emplace_back(control::to_string(kind));
+    return {{"passes", std::move(passes)},
+            {"tables", estimate.tables},
+            {"rows", if_known(std::llround(estimate.rows))},
+            {"bytes", if_known(std::llround(estimate.bytes))},
+            {"hours", if_known(estimate.seconds / 3600)},
+            {"rows_per_second", estimate.rows_per_second},
+            {"rate_assumed", estimate.is_rate_assumed},
+            {"unknown", boost::json::value_from(estimate.unknown)}};
+}
+
 Result<std::uint64_t> rollout_id(const http::Request& request) {
     if (const auto id = control::parse_number(request.path[2])) return *id;
     return fail(Errc::not_found, "a rollout id must be a number");
@@ -208,6 +229,7 @@ Task<Result<http::Response>> Api::create_rollout(Call call) {
     auto out = with_plan(*created.rollout);
     out["joined"] = created.is_joined;
     if (dry_run) out["expect"] = expectation_json(situations);
+    if (created.estimate) out["estimate"] = estimate_json(*created.estimate);
     out["dry_run"] = dry_run;
     co_return http::json_response(out);
 }

@@ -320,6 +320,15 @@ TEST_F(AdminTest, TakesAMigrationAllTheWay) {
     EXPECT_EQ(ask("GET", "/v1/migrations/acme/audit").status, 200u);
 }
 
+TEST_F(AdminTest, EstimatesMigrationsThatDoNotExistYet) {
+    const auto planned = ask("POST", "/v1/rollouts", R"({"migrations": [], "would_create": ["a", "b"],
+        "new_tenants": ["x", "y"], "wave": 1, "rows_per_second": 1, "soak_ms": 880000, "dry_run": true, "estimate": true})");
+    EXPECT_EQ(planned.json.at("estimate"), json::parse(R"({"passes": ["copy", "verify"], "tables": 1, "rows": 20,
+        "bytes": 2000, "hours": 0.5, "rows_per_second": 1.0, "rate_assumed": false, "unknown": []})"));
+    EXPECT_THAT(message(ask("POST", "/v1/rollouts", R"({"migrations": ["a"], "estimate": true})")),
+                HasSubstr("requires \"dry_run\""));
+}
+
 TEST_F(AdminTest, TellsStatusTenantsAndMetrics) {
     EXPECT_EQ(ask("POST", "/v1/migrations", R"({"name": "acme", "tenants": ["a/b c"]})").status, 201u);
     const auto status = ask("GET", "/v1/status");

@@ -1,4 +1,3 @@
-#include <array>
 #include <ostream>
 
 #include <fmt/format.h>
@@ -10,13 +9,6 @@
 namespace penumbra::cli {
 
 namespace {
-
-std::string binary_size(double bytes) {
-    constexpr std::array kUnits{"B", "KiB", "MiB", "GiB", "TiB"};
-    std::size_t unit = 0;
-    for (; bytes >= 1024 && unit + 1 < kUnits.size(); ++unit) bytes /= 1024;
-    return fmt::format("{:.{}f} {}", bytes, unit == 0 ? 0 : 1, kUnits[unit]);
-}
 
 std::string owners_of(const boost::json::value& tenant, std::string_view member) {
     std::string out;

@@ -56,7 +56,7 @@ json::object rollout_request(const Command& command, const std::vector<std::stri
     if (command.allow_empty) body["allow_empty"] = true;
     if (command.repair) body["repair"] = true;
     if (command.discard_newer) body["discard_newer"] = true;
-    if (command.dry_run) body["dry_run"] = true;
+    if (command.dry_run) body.insert({{"dry_run", true}, {"estimate", true}});
     return body;
 }
 
@@ -73,8 +73,10 @@ class RolloutRun {
         auto request = rollout_request(command_, names_);
         // Without a goal, the server follows the purpose of each migration.
         if (!has_two_goals()) request["until"] = goal();
-        if (command_.dry_run && !new_names_.empty())
+        if (command_.dry_run && !new_names_.empty()) {
             request["would_create"] = json::array(new_names_.begin(), new_names_.end());
+            request["new_tenants"] = json::value_from(new_tenants_);
+        }
         auto created = self_.send_patiently({Method::post, "/v1/rollouts", std::move(request)});
         if (!created) return self_.unreachable(created.error(), Method::post);
         if (created.value().refused()) return self_.refused(created.value());
@@ -306,12 +308,14 @@ class RolloutRun {
         const auto& waves = list(plan_, "waves");
         for (std::size_t i = 0; i < waves.size(); ++i)
             self_.tell(fmt::format("Wave {} of {}: {}\n", i + 1, waves.size(), fmt::join(names_in(waves[i]), ", ")));
+        if (const auto* estimate = find_object(plan_, "estimate")) self_.tell(render_estimate(*estimate));
         self_.tell("Nothing was changed.\n");
         if (command_.format == Format::json) {
             self_.out() << json::object{{"until", goal()},
                                         {"dry_run", true},
                                         {"there_before", count(plan_, "there_before")},
                                         {"planned_waves", waves},
+                                        {"estimate", member_or_null(plan_, "estimate")},
                                         {"would_create", json::array(new_names_.begin(), new_names_.end())}}
                         << '\n';
         }

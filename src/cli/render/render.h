@@ -47,6 +47,8 @@ std::string render_check(const boost::json::value& document);
 std::string render_check_page(const boost::json::value& document, std::string_view version);
 /// Which tables a migration moves or would move: the answer to `create --dry-run` and `edit`.
 std::string render_draft(const boost::json::value& draft);
+/// The member `estimate` of a rollout's dry run.
+std::string render_estimate(const boost::json::value& estimate);
 /// What a job that has ended did and found.
 std::string render_job(const boost::json::value& job);
 /// The answer to `penumbra jobs`.

@@ -1,6 +1,7 @@
 #include "cli/text/table.h"
 
 #include <algorithm>
+#include <array>
 #include <cmath>
 
 #include <fmt/format.h>
@@ -99,6 +100,13 @@ std::string duration(double seconds) {
     if (whole < 3600) return fmt::format("{} min {} s", whole / 60, whole % 60);
     if (whole < 86400) return fmt::format("{} h {} min", whole / 3600, whole % 3600 / 60);
     return fmt::format("{} d {} h", whole / 86400, whole % 86400 / 3600);
+}
+
+std::string binary_size(double bytes) {
+    constexpr std::array kUnits{"B", "KiB", "MiB", "GiB", "TiB"};
+    std::size_t unit = 0;
+    for (; bytes >= 1024 && unit + 1 < kUnits.size(); ++unit) bytes /= 1024;
+    return fmt::format("{:.{}f} {}", bytes, unit == 0 ? 0 : 1, kUnits[unit]);
 }
 
 std::string counted(std::uint64_t number, std::string_view noun) {

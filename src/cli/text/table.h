@@ -50,6 +50,8 @@ std::string cut_middle(std::string_view text, std::size_t width);
 std::string grouped(std::uint64_t number);
 /// "4 s", "3 min 12 s", "2 h 5 min", "3 d 4 h".
 std::string duration(double seconds);
+/// "512 B", "8.3 KiB".
+std::string binary_size(double bytes);
 /// "1 row", "2 rows".
 std::string counted(std::uint64_t number, std::string_view noun);
 

@@ -8,6 +8,7 @@
 #include <boost/json.hpp>
 #include <fmt/format.h>
 
+#include "control/model/overlaps.h"
 #include "control/model/refusals.h"
 #include "control/rollout/driver.h"
 
@@ -164,7 +165,14 @@ Task<Result<Rollouts::Created>> Rollouts::create(Request request) {
     const auto hold = gate_.try_hold();
     if (!hold) co_return stopping();
     CO_TRY(auto migrations, migrations_named(request.migrations));
-    for (auto& name : request.would_create) migrations.emplace_back().name = std::move(name);
+    for (std::size_t i = 0; i < request.would_create.size(); ++i) {
+        auto& draft = migrations.emplace_back();
+        draft.name = request.would_create[i];
+        draft.scope.is_rest = i >= request.new_tenants.size();
+        if (!draft.scope.is_rest) draft.scope.tenants.push_back(request.new_tenants[i]);
+        if (draft.scope.is_rest && request.estimates)
+            draft.scope.except = left_out_by(draft.scope, std::nullopt, coordinator_.book().all());
+    }
     const auto rollout = std::make_shared<Rollout>();
     rollout->selection = selection_of(migrations);
     Created created;
@@ -188,6 +196,9 @@ Task<Result<Rollouts::Created>> Rollouts::create(Request request) {
     CO_TRY(check_free(rollout->plan));
     created.rollout = rollout;
     if (rollout->plan.waves.empty()) rollout->state = RolloutState::done;
+    if (request.estimates)
+        created.estimate =
+            co_await estimate_rollout(&coordinator_, std::move(migrations), rollout->spec, rollout->plan);
     if (request.dry_run || rollout->plan.waves.empty()) co_return created;
 
     // It claims its id and its migrations before the first wait.

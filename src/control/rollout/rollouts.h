@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "control/rollout/estimate.h"
 #include "control/rollout/rollout.h"
 
 namespace penumbra::control {
@@ -30,10 +31,13 @@ class Rollouts {
         bool dry_run = false;
         std::string by;
         std::vector<std::string> would_create = {};  ///< a dry run plans these as new migrations
+        std::vector<std::string> new_tenants = {};   ///< of the first of those; the others are rests
+        bool estimates = false;
     };
     struct Created {
         RolloutPtr rollout;
         bool is_joined = false;  ///< an active rollout has the same migrations and goal, and keeps its own options
+        std::optional<Estimate> estimate = {};  ///< if it was asked for, unless the rollout is joined
     };
 
     Rollouts(Coordinator& coordinator, Webhook webhook, RolloutTiming timing = {})

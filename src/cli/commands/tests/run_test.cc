@@ -97,6 +97,40 @@ TEST(Run, ShowsDifferencesAndTrouble) {
     EXPECT_THAT(ran.err, HasSubstr("stopped during the wave's soak: errors\n"));
 }
 
+/// A dry run of `run x --create`, whose plan has this estimate.
+Ran dry_run_with(const std::string& estimate, const char* format = "table") {
+    FakeServer server([&estimate, played = ManyMigrations()](const Asked& asked) mutable -> Answered {
+        if (asked.line != "POST /v1/rollouts") return played(asked);
+        return {200, fmt::format(R"({{"waves": [{{"migrations": ["x"]}}], "estimate": {}}})", estimate)};
+    });
+    auto ran = run_at(server, {"run", "x", "--create", "--dry-run", "-o", format});
+    EXPECT_EQ(ran.exit, Exit::done) << ran.err;
+    EXPECT_EQ(boost::json::parse(server.asked().back().body), boost::json::parse(R"({"migrations": [], "dry_run": true,
+        "until": "target_primary", "estimate": true, "would_create": ["x"], "new_tenants": ["x"]})"));
+    return ran;
+}
+
+TEST(Run, ADryRunPrintsTheEstimate) {
+    const std::string estimate = R"({"passes": ["copy", "verify"], "tables": 3, "rows": 22500000, "bytes": 3221225472,
+        "hours": 2.5, "rows_per_second": 5000, "rate_assumed": true, "unknown": []})";
+    EXPECT_THAT(dry_run_with(estimate).out,
+                ::testing::EndsWith("Estimate, from a sample of the source:\n"
+                                    "  size    about 22,500,000 rows and 3.0 GiB in 3 tables\n"
+                                    "  passes  2 (copy, verify); `penumbra complete` takes one more\n"
+                                    "  time    about 2.5 hours (2 h 30 min) at an assumed 5,000 rows a second\n"
+                                    "Nothing was changed.\n"));
+    EXPECT_EQ(boost::json::parse(dry_run_with(estimate, "json").out).at("estimate"), boost::json::parse(estimate));
+}
+
+TEST(Run, ADryRunSaysWhatIsUnknown) {
+    const auto partly = dry_run_with(R"({"passes": ["verify"], "tables": 1, "rows": 7, "bytes": 70, "hours": 0.5,
+        "rows_per_second": 20, "unknown": ["shop.events: no time was left"]})");
+    EXPECT_THAT(partly.out, HasSubstr("at least 7 rows and 70 B in 1 table\n"));
+    EXPECT_THAT(partly.out, HasSubstr("at the limit of 20 rows a second\n  unknown  shop.events: no time was left\n"));
+    EXPECT_THAT(dry_run_with(R"({"passes": ["verify"], "rows": null, "unknown": ["the source is down"]})").out,
+                HasSubstr("  time     unknown\n  unknown  the source is down\n"));
+}
+
 TEST(Run, DoesNotGoBack) {
     FakeServer server(OneMigration{.phase = "target_primary"});
     const auto ran = run_at(server, {"run", "acme", "--until", "shadow_sync"});
