@@ -397,6 +397,7 @@ Task<Status> Server::start_routing() {
                       default_phase_};
     services.write_keeper = write_keeper_.get();
     services.record = record_.get();
+    services.build = build_.version + (build_.commit.empty() ? "" : " (" + build_.commit + ")");
     for (const auto& shard : background_) services.background.push_back(shard.get());
     if (fleet_) return fleet_->join(std::move(services), failover_records_.get(), build_);
     workflow_ = std::make_unique<Workflow>(std::move(services), std::move(*store_), nullptr);

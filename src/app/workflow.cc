@@ -20,6 +20,15 @@ std::array<control::RoleCopy::Names, 2> role_names(const proxy::LoginPolicy& log
     return mapped;
 }
 
+control::AcceptedRules accepted_rules(const Settings& settings) {
+    control::AcceptedRules rules;
+    for (const auto* one : std::to_array<const config::AnySetting*>(
+             {&settings.collection_ttl, &settings.accept_schema_loss, &settings.accept_new_rights,
+              &settings.expected_clients, &settings.unmergeable_reads, &settings.failover_accept_reordering}))
+        rules[one->name()] = one->text() == one->default_text() ? "" : one->text();
+    return rules;
+}
+
 }  // namespace
 
 Workflow::Workflow(Services services, control::StateStore store, member::Membership* fleet)
@@ -87,6 +96,7 @@ void Workflow::apply_settings() {
     coordinator_->set_gate_choices(reads, settings_.expected_clients());
     coordinator_->set_failover_policy({settings_.failover_after(), settings_.failover_accept_reordering()});
     coordinator_->set_hold_timeout(settings_.hold_timeout());
+    coordinator_->set_rules(accepted_rules(settings_));
     coordinator_->set_copy_rate(settings_.copy_rate());
     readiness_->set_window(settings_.usage_window());
     readiness_->rights().configure(routing::primary_of(with_.default_phase()), {settings_.accept_new_rights()});
@@ -166,6 +176,8 @@ std::unique_ptr<control::Mover> Workflow::make_mover(const control::MoverOrder& 
 Task<Status> Workflow::start() {
     co_await open_background();
     control::CoordinatorOptions options;
+    options.build = with_.build;
+    options.rules = accepted_rules(settings_);
     options.default_phase = with_.default_phase();
     options.is_default_phase_given = !settings_.phase.origin().empty();
     options.tenant_column = with_.tenant_columns();
@@ -235,6 +247,9 @@ Task<Status> Workflow::start() {
     apply_settings();
     auto loaded = co_await coordinator_->start();
     is_running_ = loaded.has_value();
+    // The audit log may be large and in etcd, so a start reads it only for the rules that let a table lose something.
+    const bool has_table_rules = !settings_.collection_ttl().empty() || !settings_.accept_schema_loss().empty();
+    if (loaded && has_table_rules) coordinator_->audit_rules();
     co_return loaded;
 }
 

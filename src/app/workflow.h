@@ -44,6 +44,7 @@ struct Services {
     routing::Phase phase;       ///< of everything outside migrations
     WriteKeeper* write_keeper = nullptr;
     control::RecordWatch* record = nullptr;
+    std::string build = {};  ///< see control::CoordinatorOptions
 
     /// The server has checked the settings.
     routing::TenantColumns tenant_columns() const {

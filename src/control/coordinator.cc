@@ -80,6 +80,7 @@ Task<Status> Coordinator::start() {
 
 Task<Status> Coordinator::load() {
     const auto now = Shard::here().clock().wall_micros();
+    rules_since_ = now;
     auto before_task = book_.on_store([](StateStore& store) -> Result<std::pair<StateStore::Rest, Migrations>> {
         TRY(auto rest, store.rest());
         TRY(auto all, store.migrations());
@@ -284,6 +285,14 @@ Task<void> Coordinator::note_created_on_target(schema::TargetChanges changes, cq
     if (!hold) co_return;
     ownership_.note_created(changes, before);
     if (!book_.is_service_stored()) co_await flush();
+}
+
+void Coordinator::set_rules(AcceptedRules rules) {
+    if (rules == options_.rules) return;
+    audit_rules();  // The log may lack the rules with which this process has started.
+    options_.rules = std::move(rules);
+    rules_since_ = Shard::here().clock().wall_micros();
+    audit_rules();
 }
 
 std::vector<Migration> Coordinator::list() const {

@@ -102,6 +102,13 @@ class Coordinator {
         return audit_.of(std::move(migration), limit);
     }
     Task<Result<std::vector<AuditEntry>>> audit(std::size_t limit) { return audit_.all(limit); }
+    Task<Result<std::vector<AuditEntry>>> audit_concerning(std::string name) {
+        return audit_.concerning(std::move(name));
+    }
+    /// Brings the audit log up to date with CoordinatorOptions::rules, in the background.
+    void audit_rules() { queue_.gate.spawn(audit_.record_rules(options_.rules, rules_since_)); }
+    /// A change is audited.
+    void set_rules(AcceptedRules rules);
 
     Result<Migration> find(std::string_view name_or_tenant) const { return book_.lookup(name_or_tenant); }
     std::vector<Migration> list() const;
@@ -209,6 +216,7 @@ class Coordinator {
     StopSignal stop_watching_;
     Notifier policy_changed_;
     AuditLog audit_{book_};
+    WallMicros rules_since_ = 0;
     CleanupLog cleanups_{book_};
     LogLimit flush_log_{Seconds(60)};
     RestartWatch restarts_{book_, surroundings_.source, surroundings_.target, surroundings_.evidence.recent_writes};

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <set>
 #include <string>
 #include <string_view>
@@ -17,7 +18,12 @@
 
 namespace penumbra::control {
 
+/// The settings by which an operator accepts a loss or a guess, by name. One at its default has an empty value.
+using AcceptedRules = std::map<std::string, std::string>;
+
 struct CoordinatorOptions {
+    std::string build;  ///< "0.2.0 (8aa4295)"
+    AcceptedRules rules;
     routing::Phase default_phase = routing::Phase::source_only;
     bool is_default_phase_given = false;  ///< by a setting, and not by the state
     routing::TenantColumns tenant_column = "system_domain_id";

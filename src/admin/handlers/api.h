@@ -88,6 +88,7 @@ class Api {
     Task<Result<http::Response>> settings(Call call) const;
     /// api_audit.cc
     Task<Result<http::Response>> audit(Call call);
+    Task<Result<http::Response>> show_report(Call call);
     /// api_check.cc
     Task<Result<http::Response>> check(Call call);
     /// api_failover.cc

@@ -1,8 +1,10 @@
 // What operators did, and what was refused them: src/admin/openapi.json.
 #include <boost/json.hpp>
+#include <fmt/format.h>
 
 #include "admin/documents/json.h"
 #include "admin/documents/listing.h"
+#include "admin/documents/report_json.h"
 #include "admin/handlers/api.h"
 
 namespace penumbra::admin {
@@ -17,6 +19,16 @@ Task<Result<http::Response>> Api::audit(Call call) {
     boost::json::array all;
     for (const auto& entry : entries) all.push_back(to_json(entry));
     co_return http::json_response(listing.page("audit", std::move(all)));
+}
+
+Task<Result<http::Response>> Api::show_report(Call call) {
+    CO_TRY(const auto migration, coordinator_.find(call.name()));
+    if (migration.phase != routing::Phase::target_only) {
+        co_return fail(Errc::conflict, fmt::format("{0} is in {1}; it has a report after `penumbra complete {0}`",
+                                                   migration.name, routing::to_string(migration.phase)));
+    }
+    AWAIT_VALUE(auto entries, coordinator_.audit_concerning(migration.name));
+    co_return http::json_response(report_json(migration, std::move(entries)));
 }
 
 }  // namespace penumbra::admin

@@ -51,6 +51,7 @@ std::span<const Route> routes() {
         {"GET", "/v1/migrations/{migration}", answered_by<&Api::show_migration>},
         {"DELETE", "/v1/migrations/{migration}", answered_by<&Api::remove>},
         {"GET", "/v1/migrations/{migration}/audit", answered_by<&Api::audit>},
+        {"GET", "/v1/migrations/{migration}/report", answered_by<&Api::show_report>},
         {"POST", "/v1/migrations/{migration}/edit", answered_by<&Api::edit>},
         {"POST", "/v1/migrations/{migration}/copy", answered_by<&Api::start_job, JobKind::copy>},
         {"POST", "/v1/migrations/{migration}/verify", answered_by<&Api::start_job, JobKind::verify>},

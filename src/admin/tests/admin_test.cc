@@ -322,11 +322,30 @@ TEST_F(AdminTest, TakesAMigrationAllTheWay) {
 
 TEST_F(AdminTest, EstimatesMigrationsThatDoNotExistYet) {
     const auto planned = ask("POST", "/v1/rollouts", R"({"migrations": [], "would_create": ["a", "b"],
-        "new_tenants": ["x", "y"], "wave": 1, "rows_per_second": 1, "soak_ms": 880000, "dry_run": true, "estimate": true})");
+        "new_tenants": ["x", "y"], "wave": 1, "rows_per_second": 1, "soak_ms": 880000, "dry_run": true,
+        "estimate": true})");
     EXPECT_EQ(planned.json.at("estimate"), json::parse(R"({"passes": ["copy", "verify"], "tables": 1, "rows": 20,
         "bytes": 2000, "hours": 0.5, "rows_per_second": 1.0, "rate_assumed": false, "unknown": []})"));
     EXPECT_THAT(message(ask("POST", "/v1/rollouts", R"({"migrations": ["a"], "estimate": true})")),
                 HasSubstr("requires \"dry_run\""));
+}
+
+TEST_F(AdminTest, ACompleteMigrationHasAReport) {
+    ask("POST", "/v1/migrations", R"({"name": "acme", "tenants": ["acme-id"]})");
+    EXPECT_THAT(message(ask("GET", "/v1/migrations/acme/report")), HasSubstr("after `penumbra complete acme`"));
+    ask("POST", "/v1/migrations/acme/switch", R"({"to": "shadow_async"})");
+    finish_job(ask("POST", "/v1/migrations/acme/copy"));
+    ask("POST", "/v1/migrations/acme/switch", R"({"to": "shadow_sync", "force": true, "reason": "in a hurry"})");
+    finish_job(ask("POST", "/v1/migrations/acme/verify"));
+    ask("POST", "/v1/migrations/acme/switch", R"({"to": "target_primary"})");
+    const auto completed = ask("POST", "/v1/migrations/acme/complete");
+    ASSERT_EQ(completed.status, 200u) << completed.body;
+    const auto report = ask("GET", "/v1/migrations/acme/report").json;
+    EXPECT_EQ(report.at("verdict"), "equal");
+    EXPECT_EQ(report.at("tables"), json::parse(R"(["shop.orders"])"));
+    EXPECT_EQ(report.at_pointer("/verify/rows"), 40);
+    EXPECT_EQ(report.at_pointer("/target/release_version"), "5.0.5");
+    EXPECT_EQ(report.at_pointer("/overrides/0/reason"), "in a hurry");
 }
 
 TEST_F(AdminTest, TellsStatusTenantsAndMetrics) {

@@ -49,6 +49,7 @@ enum class Verb : std::uint8_t {
     cancel,
     cleanup,
     audit,
+    report,
     finish,
     fleet,
     schema_report,

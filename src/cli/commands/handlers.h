@@ -21,6 +21,8 @@ Exit run_rollout_verb(Session& session);
 Exit run_copy_or_verify(Session& session);
 /// `penumbra job watch`, `pause`, `resume`, `stop` and `pace`.
 Exit run_job_order(Session& session);
+/// `penumbra complete`: the change of phase, and then the files of --report.
+Exit run_complete(Session& session);
 /// `penumbra cleanup`: shows the plan, asks for the name, and follows the job.
 Exit run_cleanup(Session& session);
 /// Runs `penumbra undo list`, `export`, `restore` or `drop`, page by page.

@@ -59,7 +59,7 @@ Exit run_copy_or_verify(Session& session) {
     REPLY_OR_EXIT(const auto migration, session.ask({Method::get, migration_path(command.name)}));
     REPLY_OR_EXIT(const auto status, session.ask({Method::get, "/v1/status"}));
     const auto report = verify_report(job.document, migration.document, status.document);
-    const auto written = write_report_files(command.report_file, report, session.err());
+    const auto written = write_report_files(command.report_file, report, verify_report_page(report), session.err());
     if (!written) return unwritable(written.error());
     if (command.report_file != "-") return follower.ended(job);
     Session beside_report(command, session.client().address(), session.around(), session.err(), session.err());

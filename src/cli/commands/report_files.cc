@@ -11,7 +11,6 @@
 #include <unistd.h>
 
 #include "base/output_file.h"
-#include "cli/render/verify_report.h"
 #include "cli/text/json_view.h"
 
 namespace penumbra::cli {
@@ -42,11 +41,12 @@ Status check_report_path(const std::filesystem::path& path) {
     return ok();
 }
 
-Status write_report_files(const std::filesystem::path& path, const boost::json::value& report, std::ostream& notes) {
+Status write_report_files(const std::filesystem::path& path, const boost::json::value& report, const std::string& html,
+                          std::ostream& notes) {
     const auto [data, page] = report_paths(path);
     TRY(write_output(data, boost::json::serialize(report) + "\n", 0600));
     if (path == "-") return ok();
-    TRY(write_output(page, verify_report_page(report), 0600));
+    TRY(write_output(page, html, 0600));
     notes << fmt::format("penumbra: wrote {} and {}\n", printable(data.string()), printable(page.string()));
     return ok();
 }

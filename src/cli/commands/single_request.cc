@@ -158,7 +158,11 @@ Exit run_phase_change(Session& session) {
     REPLY_OR_EXIT(const auto reply, session.accept(std::move(sent), request.method));
     if (command.dry_run) session.expect(member_or_null(reply.document, "expect"));
     return tell_reply(session, reply, [&](const json::value& it) {
-        return (command.is_brief ? render_change_briefly : render_change)(it, command.force, session.glyphs());
+        if (command.is_brief) return render_change_briefly(it, command.force, session.glyphs());
+        auto out = render_change(it, command.force, session.glyphs());
+        if (text(it, "to") == "target_only" && !command.dry_run)
+            out += fmt::format("`penumbra report {}` prints the report for an auditor.\n", text(it, "name"));
+        return out;
     });
 }
 

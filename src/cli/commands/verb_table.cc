@@ -118,6 +118,11 @@ const VerbRow kVerbs[] = {
      "Show who changed what and when, including refused commands",
      "Prints the latest 1,000 entries of one migration, or of all.\n\n"
      "Examples:\n  penumbra audit\n  penumbra audit acme"},
+    {Verb::report, Topic::inspect, Takes::each, shows("/v1/migrations/{name}/report", render_report), "report", "NAME",
+     "Print the report of a complete migration, for an auditor",
+     "It has what was compared, when and by which build, and the rules and overrides that were accepted.\n"
+     "Exit status 1 if the migration is not complete.\n\n"
+     "Examples:\n  penumbra report acme\n  penumbra report --all -o json > reports.json"},
     {Verb::schema_report, Topic::inspect, Takes::nothing,
      shows("/v1/schema/changes", render_schema_report, has_missing_change), "schema report", "",
      "List the applications' schema changes and their outcome on the other cluster",
@@ -388,16 +393,19 @@ const VerbRow kVerbs[] = {
      "be measured, the command tries again for ten minutes.\n\n"
      "Examples:\n  penumbra reverse acme --dry-run\n  penumbra reverse acme\n  penumbra reverse 'shop-*'",
      {kShowGates, kOverrideGates, kReason}},
-    {Verb::complete, Topic::end, Takes::each, run_phase_change, "complete", "NAME",
+    {Verb::complete, Topic::end, Takes::each, run_complete, "complete", "NAME",
      "Stop writing to the source: target_primary -> target_only",
      "This last step cannot be undone. On a terminal you type the migration's name to confirm it.\n"
      "It compares both clusters first, however recent the last verify is.\n"
-     "It lists the tenants' rows in tables that the migration does not cover.\n\n"
+     "It lists the tenants' rows in tables that the migration does not cover.\n"
+     "The server keeps a report for an auditor, which `penumbra report` prints.\n\n"
      "Examples:\n"
      "  penumbra complete acme --dry-run\n"
      "  penumbra complete acme\n"
+     "  penumbra complete acme --report acme.json\n"
      "  penumbra complete --tenants-file wave-1.txt",
-     {kShowGates, kOverrideGates, kReason}},
+     {kShowGates, kOverrideGates, kReason,
+      {"--report FILE", &Command::report_file, "Also write the report as JSON, and as an HTML page beside it"}}},
     {Verb::finish, Topic::end, Takes::nothing, shows("/v1/finish", render_finish, is_unfinished), "finish", "",
      "Check that the source can be switched off, and list what is left there",
      "Looks for tables and tenants that no migration moved, and prints what applications must change to use the\n"

@@ -28,6 +28,10 @@ std::string render_migration(const boost::json::value& migration, const Glyphs& 
 std::string render_tenants(const boost::json::value& document);
 std::string render_tenant(const boost::json::value& tenant);
 std::string render_audit(const boost::json::value& document, const Glyphs& glyphs);
+/// The report of a complete migration, for an auditor.
+std::string render_report(const boost::json::value& report, const Glyphs& glyphs);
+/// The same as one HTML file.
+std::string render_report_page(const boost::json::value& report);
 std::string render_schema_report(const boost::json::value& document);
 std::string render_schema_diff(const boost::json::value& document);
 enum class Steps : std::uint8_t { all, refused };

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "control/checks/schema_notes.h"
+#include "control/commands/completion_facts.h"
 #include "control/model/data_gates.h"
 #include "control/model/refusals.h"
 #include "control/model/unmeasured.h"
@@ -300,6 +301,7 @@ Task<ChangeReport> PhaseChanger::try_change(ChangeOrder order, Lacks* lacks, std
 
     // The intent comes before the deed: what a crash cuts off is found in the log without an outcome.
     entry.outcome = "started";
+    if (entry.to == Phase::target_only) entry.facts = completion_facts(migration.scope, options_, surroundings_);
     auto begun = co_await book_.on_store(&StateStore::begin_audit, entry);
     if (!begun) {
         report.refusal = begun.error();

@@ -7,8 +7,8 @@ namespace penumbra::control {
 Status AuditStore::load_all() {
     if (has_all_) return ok();
     TRY(auto rows, rows_.backend().scan(kAuditRows));
-    TRY(auto authors, rows_.backend().scan(kAuditAuthorRows));
-    rows.merge(authors);
+    TRY(auto notes, rows_.backend().scan(kAuditNoteRows));
+    rows.merge(notes);
     TRY(const auto entries, audit_in(rows));
     for (const auto& entry : entries) entries_.try_emplace(entry.id, entry);
     has_all_ = true;

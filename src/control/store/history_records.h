@@ -31,6 +31,7 @@ struct AuditEntry {
     std::optional<Nanos> wait;
     std::uint64_t held_requests = 0;
     std::string by = {};  ///< the operator whose token it was; empty: not known
+    std::string facts = {};  ///< of a change to target_only: see completion_facts()
 };
 
 /// A copy, verify or cleanup as it is stored.

@@ -153,6 +153,7 @@ Result<AuditEntry> decode_audit(const json::object& row, const Rows& notes) {
     if (const auto wait = optional_column(row, "wait_nanos")) entry.wait = Nanos(*wait);
     entry.held_requests = count_column(row, "held");
     TRY(entry.by, read_note(notes, row_key(kAuditAuthorRows, entry.id)));
+    TRY(entry.facts, read_note(notes, row_key(kAuditFactRows, entry.id)));
     return entry;
 }
 
@@ -245,6 +246,7 @@ Rows rows_of(const AuditEntry& entry) {
                            {"held", entry.held_requests}};
     Rows rows{{row_key(kAuditRows, entry.id), json::serialize(row)}};
     set_note(rows, row_key(kAuditAuthorRows, entry.id), entry.by);
+    set_note(rows, row_key(kAuditFactRows, entry.id), entry.facts);
     return rows;
 }
 

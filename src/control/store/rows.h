@@ -16,8 +16,10 @@ namespace penumbra::control {
 using Rows = std::map<std::string, std::string, std::less<>>;
 
 inline constexpr std::string_view kMigrationRows = "migrations/", kJobRows = "jobs/", kAuditRows = "audit/",
-                                  kCheckpointRows = "portions/", kNoteRows = "notes/",
-                                  kAuditAuthorRows = "notes/audit_by:", kSequenceRows = "sequence/";
+                                  kCheckpointRows = "portions/", kNoteRows = "notes/", kSequenceRows = "sequence/";
+/// The first prefix covers the other two.
+inline constexpr std::string_view kAuditNoteRows = "notes/audit_",
+                                  kAuditAuthorRows = "notes/audit_by:", kAuditFactRows = "notes/audit_facts:";
 /// The highest id that was ever used in each table.
 inline constexpr std::string_view kLastMigrationId = "sequence/migrations", kLastJobId = "sequence/jobs",
                                   kLastAuditId = "sequence/audit";
@@ -35,7 +37,7 @@ inline constexpr std::string_view kRoleNotes = "notes/application_role:";
 struct KeyRange {
     std::string_view from, to;
 };
-/// The rows that a store reads when it opens: migrations, sequences, and all notes but the authors of audit entries.
+/// The rows that a store reads when it opens: migrations, sequences, and all notes but those of audit entries.
 inline constexpr std::array kRoutingRanges{KeyRange{kMigrationRows, "migrations0"}, KeyRange{"notes/b", "notes0"},
                                            KeyRange{kSequenceRows, "sequence0"}};
 bool is_routing_row(std::string_view key);

@@ -119,7 +119,7 @@ Result<RoutingState> recover(Backend& backend, std::string_view verb, const Rows
     }
     for (const auto* rows : {&history, &stored}) {
         wanted.merge(rows_with_prefix(*rows, kAuditRows));
-        wanted.merge(rows_with_prefix(*rows, kAuditAuthorRows));
+        wanted.merge(rows_with_prefix(*rows, kAuditNoteRows));
     }
     // The gates judge the users and statements that were seen. Without them they would open.
     for (const auto* rows : {&stored, &history}) wanted.merge(rows_with_prefix(*rows, kUsageNoteRows));
