@@ -247,9 +247,7 @@ Task<Status> Workflow::start() {
     apply_settings();
     auto loaded = co_await coordinator_->start();
     is_running_ = loaded.has_value();
-    // The audit log may be large and in etcd, so a start reads it only for the rules that let a table lose something.
-    const bool has_table_rules = !settings_.collection_ttl().empty() || !settings_.accept_schema_loss().empty();
-    if (loaded && has_table_rules) coordinator_->audit_rules();
+    if (loaded) coordinator_->audit_rules();
     co_return loaded;
 }
 
