@@ -19,7 +19,7 @@ struct ClusterSurvey {
     cql::SchemaPtr schema;
     Nanos round_trip{0};
     Result<control::RoleCatalog> roles = control::RoleCatalog();
-    std::vector<control::ClusterStatus::Down> down = {};  ///< of the local data centre
+    std::vector<control::ClusterStatus::Down> down = {};         ///< of the local data centre
     Result<control::GrantFacts> grants = control::GrantFacts();  ///< read only WithGrants::yes
 };
 

@@ -30,7 +30,7 @@ struct AuditEntry {
     std::optional<std::uint64_t> epoch;
     std::optional<Nanos> wait;
     std::uint64_t held_requests = 0;
-    std::string by = {};  ///< the operator whose token it was; empty: not known
+    std::string by = {};     ///< the operator whose token it was; empty: not known
     std::string facts = {};  ///< of a change to target_only: see completion_facts()
 };
 
