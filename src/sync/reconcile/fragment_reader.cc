@@ -40,6 +40,9 @@ class FragmentReader {
     Task<Status> read_patiently(FragmentRun run);
     Task<Status> read_quorum(FragmentRun run);
     Task<Status> read_halves(FragmentRun run);
+    /// Returns false if the run has too many fragments.
+    Task<Result<bool>> read_node(FragmentRun run, Endpoint node);
+    Task<Result<std::vector<std::string>>> list_sources(const RowKey* key, Endpoint node);
     Status take(const cql::Rows& answer, const Endpoint& node, FragmentRun run) const;
     bool date_row(const FragmentedRow& one, const RowImage& later) const;
     void date_marker(const FragmentedRow& one, bool is_gone, UndatedRows& undated) const;
@@ -48,7 +51,7 @@ class FragmentReader {
     Work& work_;
     const ShapePtr shape_;
     std::set<Endpoint> last_replicas_;  ///< asked first if the replicas are not known
-    std::set<Bytes> too_large_;         ///< partitions of which even one row returns kMaxFragments
+    std::set<Bytes> large_;             ///< partitions whose sources are read one by one
     bool has_given_up_ = false;
 };
 
@@ -95,39 +98,75 @@ Status FragmentReader::take(const cql::Rows& answer, const Endpoint& node, Fragm
 }
 
 Task<Status> FragmentReader::read_halves(FragmentRun run) {
-    if (run.size() == 1) {
-        too_large_.insert(run.front()->row.key->partition);
-        co_return ok();
-    }
+    if (run.size() == 1) co_return ok();
     AWAIT_OK(read_quorum(run.first(run.size() / 2)));
     co_return co_await read_quorum(run.subspan(run.size() / 2));
 }
 
-Task<Status> FragmentReader::read_quorum(FragmentRun run) {
-    if (std::ranges::all_of(run, [this](const auto* one) { return too_large_.contains(one->row.key->partition); }))
-        co_return ok();
+Task<Result<std::vector<std::string>>> FragmentReader::list_sources(const RowKey* key, Endpoint node) {
+    std::vector<std::string> sources;
+    for (;;) {
+        auto query = plan_source_query(*shape_, *key, sources.empty() ? "!" : sources.back());
+        AWAIT_VALUE(const auto next, work_.from.read_on(node, std::move(query.text), std::move(query.values)));
+        if (next.empty()) co_return sources;
+        std::string name(text_of(next[0][std::size_t{0}].bytes()));
+        if (!sources.empty() && name <= sources.back()) co_return fail(Errc::malformed, "its sources are out of order");
+        sources.push_back(std::move(name));
+    }
+}
+
+Task<Result<bool>> FragmentReader::read_node(FragmentRun run, Endpoint node) {
     std::vector<const RowKey*> keys;
     for (const auto* one : run) keys.push_back(one->row.key);
-    const auto query = plan_fragment_query(*shape_, keys);
+    const auto& partition = keys.front()->partition;
+    const bool is_one_partition = partition == keys.back()->partition;
+    const bool is_large = is_one_partition && large_.contains(partition);
+    std::vector<std::string> sources(1);
+    if (is_large) {
+        AWAIT_VALUE(sources, list_sources(keys.front(), node));
+    }
+    std::vector<cql::Rows> answers;
+    for (const auto& source : sources) {
+        auto query = plan_fragment_query(*shape_, keys, source);
+        AWAIT_VALUE(auto answer, work_.from.read_on(node, std::move(query.text), std::move(query.values)));
+        if (answer.size() < kMaxFragments) {
+            answers.push_back(std::move(answer));
+            continue;
+        }
+        if (is_large || !is_one_partition) co_return false;
+        large_.insert(partition);
+        co_return co_await read_node(run, node);
+    }
+    if (is_large) {
+        AWAIT_VALUE(const auto afterwards, list_sources(keys.front(), node));
+        if (afterwards != sources) co_return fail(Errc::unavailable, "a flush or a compaction has moved its fragments");
+    }
+    for (const auto& answer : answers) {
+        CO_TRY(take(answer, node, run));
+    }
+    co_return true;
+}
+
+Task<Status> FragmentReader::read_quorum(FragmentRun run) {
     // A tablet may have moved since its replicas were read, so the other nodes follow them.
     auto nodes = run.front()->replicas.nodes;
     std::ranges::stable_partition(nodes, [this](const Endpoint& node) { return last_replicas_.contains(node); });
-    for (const auto& node : work_.pair.from.local_replicas(shape_->table().keyspace, keys.front()->token).nodes) {
+    for (const auto& node :
+         work_.pair.from.local_replicas(shape_->table().keyspace, run.front()->row.key->token).nodes) {
         if (std::ranges::count(nodes, node) == 0) nodes.push_back(node);
     }
     Status failure = ok();
     for (const auto& node : nodes) {
-        auto read = co_await work_.from.read_on(node, query.text, query.values);
+        auto read = co_await read_node(run, node);
         const bool is_refused = !read && !fragments_may_come(read.error());
         // max_partition_key_restrictions_per_query may be lower than its default.
         const bool has_too_many_keys = is_refused && read.error().what.find("cartesian") != std::string::npos;
-        if (has_too_many_keys || (read && read.value().size() >= kMaxFragments)) co_return co_await read_halves(run);
+        if (has_too_many_keys || (read && !read.value())) co_return co_await read_halves(run);
         if (is_refused) co_return fail(std::move(read).error());
         if (!read) {
             failure = fail(std::move(read).error());
             continue;
         }
-        CO_TRY(take(read.value(), node, run));
         if (!std::ranges::all_of(run, &FragmentedRow::has_quorum)) continue;
         last_replicas_ = run.back()->answered;
         co_return ok();

@@ -131,7 +131,8 @@ bool date_column(const cql::DataType& type, const RowFragments::Versions& versio
 
 }  // namespace
 
-FragmentQuery plan_fragment_query(const TableShape& shape, std::span<const RowKey* const> keys) {
+FragmentQuery plan_fragment_query(const TableShape& shape, std::span<const RowKey* const> keys,
+                                  std::string_view source) {
     const auto [least, greatest] = std::ranges::minmax(keys, [&](const RowKey* a, const RowKey* b) {
         return std::is_lt(shape.compare({{}, {}, false, a->clustering}, {{}, {}, false, b->clustering}));
     });
@@ -142,11 +143,10 @@ FragmentQuery plan_fragment_query(const TableShape& shape, std::span<const RowKe
         clustering += ", " + cql::quote_identifier(column.name);
         markers += ", ?";
     }
-    // The server applies each component of these bounds to every source (replica/mutation_dump.cc). A filter on the
-    // clustering columns would read the whole partition.
-    const auto bound = [&](std::string_view relation, char source) {
-        return fmt::format(" AND (mutation_source, partition_region{}) {} SCYLLA_CLUSTERING_BOUND ('{}', {}{})",
-                           first.is_static ? "" : clustering, relation, source,
+    // A filter on the clustering columns would read the whole partition.
+    const auto bound = [&](std::string_view relation, std::string_view beyond_all_sources) {
+        return fmt::format(" AND (mutation_source, partition_region{}) {} SCYLLA_CLUSTERING_BOUND ({}, {}{})",
+                           first.is_static ? "" : clustering, relation, source.empty() ? beyond_all_sources : "?",
                            first.is_static ? kStaticRegion : kClusteredRegion, first.is_static ? "" : markers);
     };
     FragmentQuery query;
@@ -164,9 +164,20 @@ FragmentQuery plan_fragment_query(const TableShape& shape, std::span<const RowKe
     }
     query.text =
         fmt::format("SELECT partition_region{}, metadata{} FROM MUTATION_FRAGMENTS({}){}{}{} LIMIT {}", clustering,
-                    partition, shape.cql_name(), where, bound(">=", '!'), bound("<=", '~'), kMaxFragments);
-    query.values.insert(query.values.end(), first.clustering.begin(), first.clustering.end());
-    query.values.insert(query.values.end(), greatest->clustering.begin(), greatest->clustering.end());
+                    partition, shape.cql_name(), where, bound(">=", "'!'"), bound("<=", "'~'"), kMaxFragments);
+    for (const auto* key : {least, greatest}) {
+        if (!source.empty()) query.values.emplace_back(copy_of(bytes_of(source)));
+        query.values.append_range(key->clustering);
+    }
+    return query;
+}
+
+FragmentQuery plan_source_query(const TableShape& shape, const RowKey& key, std::string_view after) {
+    FragmentQuery query{
+        fmt::format("SELECT mutation_source FROM MUTATION_FRAGMENTS({}){} AND mutation_source > ? LIMIT 1",
+                    shape.cql_name(), shape.where(true)),
+        shape.key_values(key.partition, {})};
+    query.values.emplace_back(copy_of(bytes_of(after)));
     return query;
 }
 

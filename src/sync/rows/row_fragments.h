@@ -25,7 +25,12 @@ inline constexpr std::uint8_t kStaticRegion = 1, kClusteredRegion = 2;
 
 /// For rows that are all static or all not, and whose partitions ascend both by value and by token. It names them with
 /// IN, since token() does not work here (scylladb#18768). The answer has at most kMaxFragments rows.
-FragmentQuery plan_fragment_query(const TableShape& shape, std::span<const RowKey* const> keys);
+///
+/// Without a `source` it reads all of them. From 2026.2.12 and 2026.3.7 on, that returns the whole partitions.
+FragmentQuery plan_fragment_query(const TableShape& shape, std::span<const RowKey* const> keys,
+                                  std::string_view source = {});
+/// Selects only the name of the next memtable, cache or SSTable that has the partition.
+FragmentQuery plan_source_query(const TableShape& shape, const RowKey& key, std::string_view after);
 
 /// The fragments of one row from several sources and replicas. They give times to elements that an ordinary read has
 /// returned, and never decide whether an element exists. Pure.

@@ -56,6 +56,15 @@ TEST_F(Fragments, TheNewestMarkerCountsUnlessATombstoneCoversIt) {
     EXPECT_EQ(after(R"({"tombstone":{},"marker":{"timestamp":6},"columns":{}})"), 0);
 }
 
+TEST_F(Fragments, AQueryCanNameOneSource) {
+    const RowKey key{{}, cql::encode_int(1), false, {cql::encode_text("z")}};
+    const auto query = plan_fragment_query(*shape, std::array{&key}, "row-cache");
+    EXPECT_THAT(query.text, ::testing::HasSubstr("c) <= SCYLLA_CLUSTERING_BOUND (?, 2, ?)"));
+    const auto source = cql::encode_text("row-cache");
+    EXPECT_THAT(query.values,
+                ::testing::ElementsAre(key.partition, source, key.clustering[0], source, key.clustering[0]));
+}
+
 TEST_F(Fragments, TheQueryBoundsEachSource) {
     const RowKey first{{}, cql::encode_int(1), false, {cql::encode_text("z")}};
     const RowKey last{{}, cql::encode_int(1), false, {cql::encode_text("a")}};
