@@ -19,26 +19,27 @@ Task<void> AuditLog::record(AuditEntry entry) {
 }
 
 Task<void> AuditLog::record_rules(AcceptedRules rules, WallMicros since) {
-    const std::string unset = "the default";
     const auto turn = co_await rule_turns_.take(SIZE_MAX);
-    const auto entries = co_await book_.on_store(&StateStore::audit, std::string(), SIZE_MAX);
-    if (!entries) {
-        log_.error("cannot write the settings to the audit log", {kv("error", entries.error())});
-        co_return;
-    }
-    for (const auto& rule : rules) {
-        auto entry = done_entry(std::string(kRuleCommand) + rule.first, {});
-        entry.at = since;
-        entry.reason = rule.second.empty() ? unset : rule.second;
-        const auto last = std::ranges::find(*entries, entry.command, &AuditEntry::command);
-        if (entry.reason != (last == entries->end() ? unset : last->reason)) co_await record(std::move(entry));
-    }
+    const auto stored = co_await book_.on_store([rules = std::move(rules), since](StateStore& store) -> Status {
+        for (const auto& [name, value] : rules) {
+            AuditEntry entry;
+            entry.at = since;
+            entry.command = std::string(kRuleCommand) + name;
+            entry.outcome = "done";
+            entry.reason = value.empty() ? "the default" : value;
+            TRY(store.audit_rule(name, value, entry));
+        }
+        return ok();
+    });
+    if (!stored) log_.error("cannot write the settings to the audit log", {kv("error", stored.error())});
 }
 
 Task<Result<std::vector<AuditEntry>>> AuditLog::concerning(std::string migration) {
     AWAIT_VALUE(auto entries, book_.on_store(&StateStore::audit, migration, SIZE_MAX));
-    AWAIT_VALUE(const auto shared, book_.on_store(&StateStore::audit, std::string(), SIZE_MAX));
-    entries.insert(entries.end(), shared.begin(), shared.end());
+    for (const auto* owner : {"", "--phase"}) {
+        AWAIT_VALUE(const auto shared, book_.on_store(&StateStore::audit, std::string(owner), SIZE_MAX));
+        entries.insert(entries.end(), shared.begin(), shared.end());
+    }
     std::ranges::sort(entries, {}, &AuditEntry::id);
     co_return entries;
 }

@@ -170,6 +170,7 @@ def test_check_names_the_grants_that_are_missing(penumbra, guarded, tmp_path) ->
     scripts = dict(zip(sessions, printed.split("-- ON THE ")[1:], strict=True))
     for side, session in sessions.items():
         asked = re.findall(r"GRANT [^;]+;", found[f"{side}_rights"]["detail"] + found[f"{side}_roles"]["detail"])
+        asked = [one for one in asked if side == "target" or "ALL PERMISSIONS" not in one]  # only for `roles copy`
         assert set(asked) <= set(scripts[side].splitlines()) and "penumbra.penumbra_record" in scripts[side]
         assert found[f"{side}_version"]["verdict"] == "good", found
         assert found[f"{side}_rights"]["verdict"] == "problem", found

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <array>
-#include <ranges>
 #include <string_view>
 
 #include <boost/json.hpp>
@@ -26,8 +25,8 @@ bool is_override(const control::AuditEntry& entry) {
 }
 
 bool is_completion(const control::AuditEntry& entry) {
-    return !entry.migration.empty() && entry.to == routing::Phase::target_only && entry.outcome != "refused" &&
-           entry.command != "confirm";
+    return !entry.migration.empty() && entry.migration != "--phase" && entry.to == routing::Phase::target_only &&
+           entry.outcome != "refused" && entry.command != "confirm";
 }
 
 bool proves_equality(const control::GateResult& gate) {
@@ -42,9 +41,14 @@ json::object report_json(const control::Migration& migration, std::vector<contro
     for (const auto& entry : log) created = entry.command == "create" ? entry.id : created;
     std::erase_if(log, [created](const auto& entry) { return !entry.migration.empty() && entry.id < created; });
     // What follows the completion is left out, so the report never changes.
-    const auto newest_first = log | std::views::reverse;
-    const auto found = std::ranges::find_if(newest_first, is_completion);
-    const auto* completion = found == newest_first.end() ? nullptr : &*found;
+    const control::AuditEntry* completion = nullptr;
+    for (const auto& entry : log) {
+        // A restored state learns the phase again, and that is no second completion.
+        if (is_completion(entry) && (completion == nullptr || completion->outcome != "done")) completion = &entry;
+        if (entry.migration == migration.name && entry.outcome == "done" && entry.to &&
+            entry.to != routing::Phase::target_only)
+            completion = nullptr;
+    }
 
     json::array rule_changes, overrides, history;
     for (const auto& entry : log) {

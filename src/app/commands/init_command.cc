@@ -179,10 +179,11 @@ std::string describe_findings(const ClusterSurvey& source, const ClusterSurvey& 
 std::string describe_grants(const ClusterSurvey& source, const ClusterSurvey& target) {
     std::string script;
     for (const auto* survey : {&source, &target}) {
-        const auto part = survey->grants
-                              ? control::grant_script(survey->grants.value(), *survey->schema, *source.schema)
-                              : fmt::format("-- The permissions could not be read: {}\n",
-                                            cli::printable(survey->grants.error().what));
+        auto grants = survey->grants;
+        if (grants) grants->gets_roles = survey == &target;
+        const auto part = grants ? control::grant_script(grants.value(), *survey->schema, *source.schema)
+                                 : fmt::format("-- The permissions could not be read: {}\n",
+                                               cli::printable(survey->grants.error().what));
         if (!part.empty()) script += fmt::format("\n-- ON THE {}\n{}", survey == &source ? "SOURCE" : "TARGET", part);
     }
     if (script.empty()) return "Penumbra's users have every permission that a move requires.\n";

@@ -38,7 +38,8 @@ std::string grant_script(const GrantFacts& facts, const cql::Schema& there, cons
     add("For new keyspaces, larger pages, and the checks of guardrails and stale peers",
         missing_optional_grants(own, there));
     add("To compare the users", grants_to_read_roles(own, there));
-    add("Only to copy roles to this cluster. These equal a superuser's rights, so revoke them after the move",
+    if (!facts.gets_roles) return script;
+    add("Only for `penumbra roles copy`. These equal a superuser's rights, so revoke them afterwards",
         grants_to_copy_roles(own, there));
     return script;
 }

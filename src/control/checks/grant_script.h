@@ -14,6 +14,7 @@ struct GrantFacts {
     std::string record_keyspace;
     bool has_record = false;
     bool reads_client_routes = false;
+    bool gets_roles = true;  ///< A move copies roles only to the target.
     cql::KeyspaceMapPtr keyspace_map = nullptr;
 };
 

@@ -94,9 +94,12 @@ class SizeSample {
             if (named.contains(tenant) || (!is_named && !left_out.contains(tenant)))
                 found.keys.push_back(std::move(key));
         }
-        if (!listed.paging_state.empty()) found.ring_share = found.keys.empty() ? 0 : listed.ring_share;
-        if (found.ring_share <= 0) co_return fail(Errc::not_found, "the sample has none of the partitions that move");
-        if (is_named) listed_keys_ += static_cast<double>(listed.keys.size()) / found.ring_share;
+        const bool is_partial = !listed.paging_state.empty();
+        if (is_partial) found.ring_share = listed.ring_share;
+        if (is_named && found.ring_share > 0)
+            listed_keys_ += static_cast<double>(listed.keys.size()) / found.ring_share;
+        if (found.ring_share <= 0 || (is_partial && found.keys.empty()))
+            co_return fail(Errc::not_found, "the sample has none of the partitions that move");
         co_return found;
     }
 
@@ -183,13 +186,15 @@ Task<Estimate> estimate_rollout(const Coordinator* coordinator, std::vector<Migr
     if (copies) estimate.passes.push_back(JobKind::copy);
     estimate.passes.push_back(JobKind::verify);
 
+    // One job may have nearly all rows of whole tables.
+    const bool has_whole_tables = std::ranges::any_of(scopes, &routing::Scope::all_tenants);
     SizeSample sample(*coordinator, std::move(scopes), estimate);
     co_await sample.take();
     // The jobs of a wave or a batch run at once, and share one scan.
     const auto at_once = std::min(jobs, static_cast<double>(std::max(spec.wave_size, spec.copy_batch)));
     const auto reads = estimate.rows + (sample.listed_keys() * std::ceil(jobs / at_once));
     const auto job_rate = static_cast<double>(spec.rows_per_second.value_or(coordinator->options().copy_rate));
-    choose_rate(reads, job_rate * at_once, *coordinator->surroundings().budget, estimate);
+    choose_rate(reads, job_rate * (has_whole_tables ? 1 : at_once), *coordinator->surroundings().budget, estimate);
     estimate.seconds += static_cast<double>(estimate.passes.size()) * reads / estimate.rows_per_second;
     co_return estimate;
 }

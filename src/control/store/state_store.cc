@@ -420,6 +420,17 @@ Result<std::uint64_t> StateStore::begin_audit(const AuditEntry& entry) {
     return id;
 }
 
+Status StateStore::audit_rule(const std::string& rule, const std::string& value, const AuditEntry& entry) {
+    // A note has the last value, because a start must not wait for the whole log.
+    const auto key = "notes/audited_rule:" + rule;
+    TRY(const auto last, read_note(state_->rows.routing(), key));
+    if (last == value) return ok();
+    Batch batch;
+    batch.add(note_change(key, value));
+    TRY(state_->audit.begin(batch, entry));
+    return state_->commit(std::move(batch));
+}
+
 Status StateStore::end_audit(const AuditEntry& entry) {
     Batch batch;
     TRY(state_->audit.end(batch, entry));

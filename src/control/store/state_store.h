@@ -149,6 +149,8 @@ class StateStore {
 
     Result<std::uint64_t> begin_audit(const AuditEntry& entry);
     Status end_audit(const AuditEntry& entry);
+    /// Adds the entry, unless `value` is that of the rule's last one. A rule without an entry has the empty value.
+    Status audit_rule(const std::string& rule, const std::string& value, const AuditEntry& entry);
     /// Newest first. Without a migration: of all, and what belongs to none.
     Result<std::vector<AuditEntry>> audit(std::optional<std::string_view> migration, std::size_t limit);
 

@@ -60,6 +60,14 @@ TEST_F(ReportJson, HasTheDecisionsFromTheCreationToTheCompletion) {
     EXPECT_THAT(commands_in(made.at("history")), ElementsAre("create", "reverse", "switch", "verify", "complete"));
 }
 
+TEST_F(ReportJson, ARestoreDoesNotReplaceTheCompletion) {
+    add("acme", "create");
+    complete(true);
+    add("", "restore");
+    complete(false).forced = true;
+    EXPECT_EQ(report().at("verdict"), "equal");
+}
+
 TEST_F(ReportJson, ClaimsNothingThatTheLogLacks) {
     EXPECT_EQ(report().at("verdict"), "unproven");
     EXPECT_TRUE(report().at("completion").is_null());

@@ -32,7 +32,9 @@ TEST_F(GrantScript, HasTheRecordTheRowsAndTheRoles) {
                                    "GRANT CREATE ON KEYSPACE shop TO svc;\n"));
     EXPECT_THAT(script, AllOf(HasSubstr("\nGRANT CREATE ON ALL KEYSPACES TO svc;\n"),
                               HasSubstr("\nGRANT DESCRIBE ON ALL ROLES TO svc;\n"),
-                              HasSubstr("after the move\nGRANT ALL PERMISSIONS ON ALL ROLES TO svc;\n")));
+                              HasSubstr("afterwards\nGRANT ALL PERMISSIONS ON ALL ROLES TO svc;\n")));
+    facts.gets_roles = false;
+    EXPECT_THAT(grant_script(facts, *source, *source), Not(HasSubstr("ALL PERMISSIONS")));
 }
 
 TEST_F(GrantScript, NamesNothingThatAnEmptyClusterLacks) {
