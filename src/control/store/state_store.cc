@@ -422,7 +422,7 @@ Result<std::uint64_t> StateStore::begin_audit(const AuditEntry& entry) {
 
 Status StateStore::audit_rule(const std::string& rule, const std::string& value, const AuditEntry& entry) {
     // A note has the last value, because a start must not wait for the whole log.
-    const auto key = "notes/audited_rule:" + rule;
+    const auto key = "notes/rule:" + rule;
     TRY(const auto last, read_note(state_->rows.routing(), key));
     if (last == value) return ok();
     Batch batch;
