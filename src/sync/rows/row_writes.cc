@@ -161,12 +161,12 @@ WritePlan plan_writes(const TableShape& shape, const RowKey& key, const std::vec
     }
     auto groups = grouped(std::move(living));
     if (marker != Marker::none && !key.is_static) {
-        if (const auto expires = times.marker_expires) {
+        if (const auto known = times.marker_expires) {
             auto at = groups.empty() ? times.all.value_or(times.unknown) : groups.front().first.first;
             if (times.replaces_marker && !groups.empty()) ++at;
             if (marker == Marker::as_before) at = std::min(at, times.unknown);
-            if (*expires == 0 || *expires > times.now_seconds)
-                plan.writes.push_back(insert_of(shape, key, {at, *expires}, {}, times.now_seconds));
+            if (*known == 0 || *known > times.now_seconds)
+                plan.writes.push_back(insert_of(shape, key, {at, *known}, {}, times.now_seconds));
         } else if (groups.empty()) {
             // Everything had run out: then so has the row. A row that is its key alone had nothing to run out.
             const auto overdue = times.now_seconds - times.key_only_expires;
