@@ -19,7 +19,7 @@ using routing::Side;
 void create_members(World& world, std::string_view options = "") {
     for (const auto side : routing::kSides) {
         world.site(side).execute(fmt::format(
-            "CREATE TABLE shop.members (tenant_id text, team int, name int, muted boolean, roles set<text>, "
+            "CREATE TABLE shop.crew (tenant_id text, team int, name int, muted boolean, roles set<text>, "
             "notes list<int>, quota map<text, int>, badges set<int> static, PRIMARY KEY (tenant_id, team, name)) "
             "WITH CLUSTERING ORDER BY (team DESC, name ASC){}",
             options));
@@ -28,13 +28,13 @@ void create_members(World& world, std::string_view options = "") {
 }
 
 std::string joins(int name, int ttl) {
-    return fmt::format("INSERT INTO shop.members (tenant_id, team, name) VALUES ('acme', {}, {}) USING TTL {}",
-                       name % 3, name, ttl);
+    return fmt::format("INSERT INTO shop.crew (tenant_id, team, name) VALUES ('acme', {}, {}) USING TTL {}", name % 3,
+                       name, ttl);
 }
 
 std::string gets(int name, std::string_view change, int ttl) {
-    return fmt::format("UPDATE shop.members USING TTL {} SET {} WHERE tenant_id = 'acme' AND team = {} AND name = {}",
-                       ttl, change, name % 3, name);
+    return fmt::format("UPDATE shop.crew USING TTL {} SET {} WHERE tenant_id = 'acme' AND team = {} AND name = {}", ttl,
+                       change, name % 3, name);
 }
 
 /// Every TTL is a multiple of 100 s.
@@ -57,7 +57,7 @@ std::vector<std::string> history_of_members() {
 }
 
 std::string members_on(World& world, Side side) {
-    return world.site(side).cluster().read("SELECT * FROM shop.members").value().print();
+    return world.site(side).cluster().read("SELECT * FROM shop.crew").value().print();
 }
 
 /// Compares the clusters between the expiries of history_of_members(), while no proxy runs.
@@ -135,11 +135,11 @@ TEST(HiddenExpiries, ARefusedProbeClosesTheGateUntilACopyHasReadTheTtls) {
         world.site(Side::source).execute(gets(6, "roles = roles + {'admin'}", 1000));
         world.site(Side::source).cluster().refuse_statements_with("(team, name) >=");
         scenario.begin("acme", Phase::shadow_sync);
-        EXPECT_THAT(switch_of_members(world), testing::HasSubstr("elements of shop.members may have a TTL"));
+        EXPECT_THAT(switch_of_members(world), testing::HasSubstr("elements of shop.crew may have a TTL"));
         world.site(Side::source).cluster().refuse_statements_with("");
         succeed(world, {"copy", "acme"});
         succeed(world, {"run", "acme"});
-        EXPECT_NE(world.site(Side::target).cluster().read("SELECT ttl(roles) FROM shop.members").value().print(),
+        EXPECT_NE(world.site(Side::target).cluster().read("SELECT ttl(roles) FROM shop.crew").value().print(),
                   "([null])");
     });
 }
