@@ -87,6 +87,8 @@ Status Server::apply_choices() {
     if (const auto columns = routing::TenantColumns::make("", settings_.tenant_rules()); !columns)
         return fail(columns.error().in("--tenant-rules"));
     evidence_.ttl_rules->set(std::move(rules));
+    TRY(auto losses, schema::AcceptedLosses::parse(settings_.accept_schema_loss()));
+    if (context_) context_->accepted_losses = std::make_shared<const schema::AcceptedLosses>(std::move(losses));
     if (context_) context_->allows_stale_reads = settings_.unmergeable_reads() == "source";
     if (context_) context_->restricted_roles->accept({settings_.accept_new_rights()});
     if (context_) context_->usage->set_window(settings_.usage_window());

@@ -33,6 +33,8 @@ struct MigrationRoute {
     std::int64_t cleaned_at = 0;
     /// The target lacks the tombstones from before this timestamp. 0 while the migration is not shadowed.
     std::int64_t shadow_since = 0;
+    /// The same, but it outlasts `complete`.
+    std::int64_t copied_since = 0;
 };
 
 /// How the requests for one table find their route. A view of its Router.

@@ -13,8 +13,8 @@
 namespace penumbra::schema {
 
 Result<AcceptedLosses> AcceptedLosses::parse(std::span<const std::string> texts) {
-    constexpr std::array kKinds{kMasks, kEncryption,  kRowTtl,  kIndex,       kTrigger,
-                                kCdc,   kVectorIndex, kOptions, kConstraints, kTimeZone};
+    constexpr std::array kKinds{kMasks,       kEncryption, kRowTtl,      kIndex,    kTrigger,   kCdc,
+                                kVectorIndex, kOptions,    kConstraints, kTimeZone, kTombstones};
     AcceptedLosses accepted;
     for (const std::string_view text : texts) {
         const auto equals = text.rfind('=');
@@ -32,6 +32,12 @@ bool AcceptedLosses::contains(const cql::Table& table, std::string_view kind) co
     return std::ranges::any_of(rules_, [&](const auto& rule) {
         return rule.second == kind && rule.first.matches(table.keyspace, table.name);
     });
+}
+
+bool AcceptedLosses::requires_tombstones(const cql::Table& table, Micros copy_age) const {
+    // ScyllaDB's mode `repair` keeps them until an unknown time.
+    return copy_age < std::max(Seconds(table.gc_grace_seconds), table.tombstone_life()) &&
+           !contains(table, kTombstones);
 }
 
 std::string AcceptedLosses::remedy(const cql::Table& table, std::string_view kind) {

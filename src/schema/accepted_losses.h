@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/clock.h"
 #include "base/result.h"
 #include "cql/schema/schema.h"
 #include "routing/scope.h"
@@ -18,11 +19,14 @@ class AcceptedLosses {
   public:
     static constexpr std::string_view kMasks = "masks", kEncryption = "encryption", kRowTtl = "row-ttl", kCdc = "cdc",
                                       kVectorIndex = "vector-index", kIndex = "index", kTrigger = "trigger",
-                                      kOptions = "options", kConstraints = "constraints", kTimeZone = "time-zone";
+                                      kOptions = "options", kConstraints = "constraints", kTimeZone = "time-zone",
+                                      kTombstones = "tombstones";
 
     /// From texts such as "shop.*=masks".
     static Result<AcceptedLosses> parse(std::span<const std::string> texts);
     bool contains(const cql::Table& table, std::string_view kind) const;
+    /// Whether it matters that a copy of this age lacks the table's tombstones. The original may have purged old ones.
+    bool requires_tombstones(const cql::Table& table, Micros copy_age) const;
     /// The sentence that tells the operator how to accept a loss.
     static std::string remedy(const cql::Table& table, std::string_view kind);
 

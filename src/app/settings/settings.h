@@ -369,7 +369,8 @@ struct Settings {
         registry,
         "accept-schema-loss",
         "What a table may lose in a move: KEYSPACE.TABLE=masks, =encryption, =row-ttl, =index, =trigger, "
-        "=constraints, =options, =time-zone or =cdc; during a copy =cdc or =vector-index. * is a wildcard.",
+        "=constraints, =options, =time-zone, =tombstones or =cdc; during a copy =cdc or =vector-index. * is a "
+        "wildcard.",
         {},
         {.live = true}};
     config::Setting<bool> defer_indexes{

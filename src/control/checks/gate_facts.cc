@@ -193,7 +193,8 @@ Task<Facts> GateFacts::gather_and_sample(Migration migration, Move move, sync::S
 std::vector<GateResult> GateFacts::evidence_gates(const Migration& migration, const Tables& tables, Side next_primary,
                                                   const sync::Observations::Seen& seen) const {
     const auto conditional = surroundings_.readiness ? surroundings_.readiness->with_conditions(tables) : Tables();
-    const Guesses guesses{migration, next_primary, surroundings_.evidence, Shard::here().clock().wall_micros()};
+    const Guesses guesses{migration, next_primary, surroundings_.evidence, Shard::here().clock().wall_micros(),
+                          adjuster_.accepted()};
     const auto usage_window = surroundings_.readiness ? surroundings_.readiness->window() : Nanos::max();
     return {ttls_gate(tables, guesses, usage_window), lifetimes_gate(tables, guesses, ended_rows_.of(migration.id)),
             future_cells_gate(tables, conditional, migration, next_primary, seen, guesses.now)};
@@ -202,7 +203,8 @@ std::vector<GateResult> GateFacts::evidence_gates(const Migration& migration, co
 GateResult GateFacts::ttls_on(const Migration& migration, Side next_primary) const {
     const auto schema = surroundings_.any_schema();
     const auto tables = schema ? sync::tables_in_scope(*schema, migration.scope, options_.tenant_column) : Tables();
-    const Guesses guesses{migration, next_primary, surroundings_.evidence, Shard::here().clock().wall_micros()};
+    const Guesses guesses{migration, next_primary, surroundings_.evidence, Shard::here().clock().wall_micros(),
+                          adjuster_.accepted()};
     return ttls_gate(tables, guesses, surroundings_.readiness ? surroundings_.readiness->window() : Nanos::max());
 }
 

@@ -23,6 +23,7 @@
 #include "cql/protocol/error_message.h"
 #include "routing/own_tables.h"
 #include "runtime/open_files.h"
+#include "sync/reconcile/fragment_reader.h"
 
 namespace penumbra::control {
 
@@ -49,6 +50,28 @@ Finding about_cluster(std::string about, const ClusterStatus& status, const std:
 
 Finding about_gate(std::string about, const GateResult& gate) {
     return {std::move(about), gate.passed ? Verdict::good : Verdict::problem, gate.detail};
+}
+
+/// A rule that is set before the copy saves a second one.
+Finding about_hidden_ttls(const Tables& tables, const ClusterView& source, const sync::Evidence& evidence) {
+    const auto schema = source.schema();
+    const auto release = source.status().release_version;
+    const auto is_read = [&](const cql::Table& table) {
+        if (!evidence.probes_ttls || !schema) return false;
+        return schema->is_scylla() ? sync::shows_fragments(schema, table) : !release.starts_with("3.");
+    };
+    std::vector<std::string> names;
+    for (const auto* table : tables) {
+        if (table->is_counter || is_read(*table) || evidence.ttl_rules->find(table->keyspace, table->name)) continue;
+        const auto is_hidden = [](const cql::ColumnDef& column) { return column.type->is_multi_cell(); };
+        const bool has_only_keys = table->columns.size() == table->partition_key().size() + table->clustering().size();
+        if (has_only_keys || std::ranges::any_of(table->columns, is_hidden)) names.push_back(table->cql_name());
+    }
+    if (names.empty()) return {"ttls", Verdict::good, "no table is known to require a rule in collection-ttl"};
+    return {"ttls", Verdict::advice,
+            fmt::format("Penumbra may not be able to read the TTLs of collection elements and of rows without cells in "
+                        "{}. Before the copy, set collection-ttl to TABLE=none, TABLE=row or TABLE=DURATION",
+                        first_items(names))};
 }
 
 Finding about_disk(const storage::DiskRoom::Look& disk, std::uint64_t journal, std::uint64_t quota) {
@@ -360,6 +383,7 @@ Task<std::vector<Finding>> Preflight::run(std::optional<routing::Side> retired) 
         if (findings.back().verdict == Verdict::good && !short_gc_grace(moving.now, *target).empty())
             findings.back().verdict = Verdict::advice;
     }
+    findings.push_back(about_hidden_ttls(moving.now, surroundings_.source, surroundings_.evidence));
     const auto clients = co_await facts_.clients().read(Nanos(0), options_.probe_timeout);
     const auto unexpected = unexpected_clients(clients, options_.expected_clients);
     findings.push_back({"other_clients", Verdict::good, clients_gate({}).detail});

@@ -52,21 +52,37 @@ bool spreads_guess(const cql::Table& table, const Guesses& guesses) {
            !guesses.evidence.ttl_rules->find(table.keyspace, table.name);
 }
 
-/// Whether a client that changes the table's elements has not yet passed the timestamp that a copy gave them.
-bool has_late_writer(const cql::Table& table, const Guesses& guesses, Nanos usage_window) {
-    const auto& seen = *guesses.evidence.observations;
-    if (!seen.holds_for(Observation::guessed_timestamps_on(guesses.side), table.keyspace, table.name,
-                        guesses.migration.id))
-        return false;
+/// Whether a recent client of that kind has not yet passed the timestamp.
+bool has_writer_before(Observation::Kind kind, const cql::Table& table, const Guesses& guesses, WallMicros timestamp,
+                       Nanos usage_window) {
     const auto is_late = [&](const sync::Observations::Seen::value_type& write) {
         if (Micros(guesses.now - write.second - sync::Observations::kLateWriteResolution) >= usage_window) return false;
         const auto& text = write.first.shape;
         std::int64_t age = 0;
         // Past the capacity, the age is not recorded.
         if (std::from_chars(text.data(), text.data() + text.size(), age).ec != std::errc()) return true;
-        return guesses.now - age * kSecond <= unknown_timestamp(guesses.migration);
+        return guesses.now - age * kSecond <= timestamp;
     };
-    return std::ranges::any_of(seen.of_table(Observation::Kind::late_write, table.keyspace, table.name), is_late);
+    return std::ranges::any_of(guesses.evidence.observations->of_table(kind, table.keyspace, table.name), is_late);
+}
+
+/// Whether a client that changes the table's elements has not yet passed the timestamp that a copy gave them.
+bool has_late_writer(const cql::Table& table, const Guesses& guesses, Nanos usage_window) {
+    return guesses.evidence.observations->holds_for(Observation::guessed_timestamps_on(guesses.side), table.keyspace,
+                                                    table.name, guesses.migration.id) &&
+           has_writer_before(Observation::Kind::late_write, table, guesses, unknown_timestamp(guesses.migration),
+                             usage_window);
+}
+
+/// Whether the proxy would refuse a client's writes after the change of the primary: see proxy::old_write_refusal().
+bool has_old_writer(const cql::Table& table, const Guesses& guesses, Nanos usage_window) {
+    const auto& migration = guesses.migration;
+    const auto since = migration.shadow_since.value_or(guesses.now);
+    if (routing::primary_of(migration.phase) == guesses.side ||
+        copied_side(migration, guesses.evidence) != guesses.side)
+        return false;
+    return guesses.accepted.requires_tombstones(table, Micros(guesses.now - since)) &&
+           has_writer_before(Observation::Kind::old_write, table, guesses, since, usage_window);
 }
 
 /// A shadowing from before Kind::records_key_only_rows has no Kind::marker_ttl. The table's default TTL stands for it.
@@ -131,7 +147,7 @@ bool has_preloaded_markers(const cql::Table& table, const Guesses& guesses) {
 }  // namespace
 
 GateResult ttls_gate(const Tables& tables, const Guesses& guesses, Nanos usage_window) {
-    std::vector<std::string> elements, preloaded, late;
+    std::vector<std::string> elements, preloaded, late, old;
     const bool awaits_copy = std::ranges::any_of(tables, [&](const cql::Table* table) {
         return has_unknown_ttls(*table, guesses) && guesses.evidence.ttl_rules->find(table->keyspace, table->name);
     });
@@ -140,6 +156,7 @@ GateResult ttls_gate(const Tables& tables, const Guesses& guesses, Nanos usage_w
             elements.push_back(name_of(*table));
         if (has_preloaded_markers(*table, guesses)) preloaded.push_back(name_of(*table));
         if (has_late_writer(*table, guesses, usage_window)) late.push_back(name_of(*table));
+        if (has_old_writer(*table, guesses, usage_window)) old.push_back(name_of(*table));
     }
     const auto other = routing::to_string(routing::other(guesses.side));
     const auto& name = guesses.migration.name;
@@ -166,6 +183,13 @@ GateResult ttls_gate(const Tables& tables, const Guesses& guesses, Nanos usage_w
             "write "
             "counts until the setting usage-window has passed",
             first_items(late), routing::to_string(guesses.side)));
+    }
+    if (!old.empty()) {
+        problems.push_back(fmt::format(
+            "applications write {} with timestamps from before the copy. The {} lacks the older tombstones, so such "
+            "writes could bring deleted rows back, and would be refused. Wait until the writers have caught up or "
+            "usage-window has passed, or add TABLE=tombstones to the setting accept-schema-loss",
+            first_items(old), routing::to_string(guesses.side)));
     }
     for (const auto& [loss, last_expiry] :
          guesses.evidence.observations->of_table(Observation::Kind::lost_ttls, {}, {})) {

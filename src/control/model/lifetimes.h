@@ -5,6 +5,7 @@
 #include <string>
 
 #include "control/model/data_gates.h"
+#include "schema/accepted_losses.h"
 
 /// The gates about the TTLs and timestamps that a server hides, and that a copy therefore had to guess.
 namespace penumbra::control {
@@ -35,10 +36,11 @@ struct Guesses {
     routing::Side side;  ///< the cluster that is about to serve the rows
     const sync::Evidence& evidence;
     WallMicros now = 0;
+    schema::AcceptedLosses accepted = {};
 };
 
-/// Names the tables in which that cluster would expire elements or preloaded rows at another time, or ignore a write
-/// with an old timestamp. Such a write counts for `usage_window`.
+/// Names the tables in which that cluster would expire elements or preloaded rows at another time, or give a write
+/// with an old timestamp another result. Such a write counts for `usage_window`.
 GateResult ttls_gate(const Tables& tables, const Guesses& guesses, Nanos usage_window);
 
 /// Names the tables in which key-only rows would stay on that cluster for ever once the other one is gone.

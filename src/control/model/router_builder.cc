@@ -15,7 +15,8 @@ routing::MigrationRoute route_of(const Migration& migration) {
     return {{migration.id, migration.phase},
             migration.sync.failed_over_at.has_value(),
             migration.sync.cleaned_at,
-            routing::is_shadowed(migration.phase) ? migration.shadow_since.value_or(0) : 0};
+            routing::is_shadowed(migration.phase) ? migration.shadow_since.value_or(0) : 0,
+            migration.shadow_since.value_or(0)};
 }
 
 routing::Availability availability_of(const RouterBuilder::Input& input,

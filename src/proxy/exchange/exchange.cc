@@ -83,7 +83,11 @@ void Exchange::start() {
         if (const auto why = cleanup_refusal(request_, *shard_.router()); !why.empty())
             return refuse(cql::ErrorCode::invalid, why);
     }
-    if (request_.is_write() && !await_clock()) return;
+    if (request_.is_write()) {
+        if (const auto why = old_write_refusal(request_, shard_); !why.empty()) [[unlikely]]
+            return refuse(cql::ErrorCode::invalid, why);
+        if (!await_clock()) return;
+    }
     if (shard_.fleet() && !serve_here(phases)) [[unlikely]]
         return;
     if (request_.is_prepare()) [[unlikely]] {

@@ -193,7 +193,8 @@ void add_part(const Statement& statement, const ValueFinder& finder, std::string
         add_ttl_observations(statement, *table, part, plan);
         part.element_change = element_change_of(statement, *table);
         if (plan.is_conditional) part.collection_effect = collection_effect(statement, *table, part, finder);
-        part.deletes_rows = statement.kind == cql::StatementKind::delete_ && statement.deletions.empty();
+        part.is_delete = statement.kind == cql::StatementKind::delete_;
+        part.deletes_rows = part.is_delete && statement.deletions.empty();
         plan.deletes_rows |= part.deletes_rows;
         plan.deletes_range |= part.deletes_rows && part.clustering.size() < table->clustering().size();
         part.json_statics = json_statics_of(statement, *table, finder);

@@ -96,6 +96,7 @@ struct PlanPart {
     std::optional<std::int32_t> default_ttl;          ///< of its table, unless that is unknown or has counters
     std::uint64_t shape = 0;                          ///< see shape_hash()
     std::vector<std::string> restricted;              ///< the columns that a SELECT searches by; empty without closures
+    bool is_delete = false;
     bool deletes_rows = false;                        ///< a DELETE that names no columns
     bool is_unknown = false;                          ///< see Plan::unknown_table
     std::shared_ptr<const JsonStatics> json_statics;  ///< null for most
@@ -155,8 +156,11 @@ struct Plan {
     bool tells_names = false;
     /// ConditionUse knows of it. The shard's that made the plan.
     mutable bool condition_noted = false;
-    /// When the shard last reported it as an Observation::Kind::late_write, and with which age in seconds.
-    mutable std::int64_t late_noted_at = 0, late_noted_age = 0;
+    /// When the shard last reported it, and with which age in seconds.
+    struct NotedAge {
+        std::int64_t at = 0, age = 0;
+    };
+    mutable NotedAge late_write, old_write;  ///< see the Observation::Kind of each name
     /// Until then the shard sends it to the shadow only after the primary's result: see MirroredWrite::run().
     mutable SteadyTime follows_primary_until = {};
     mutable std::optional<bool> has_tables_on_both = {};  ///< from its first shadowed write on
@@ -182,7 +186,7 @@ struct Plan {
     /// The table whose CDC log a SELECT reads, in the keyspace of its part. Empty for other statements.
     std::string cdc_base;
     std::vector<JsonSource> json;
-    /// Each USING TIMESTAMP of a write. Empty unless the router has cleanups.
+    /// Each USING TIMESTAMP of a write.
     std::vector<ValueSource> timestamps;
     RepeatedNamesPtr repeated_names;  ///< null as a rule
     /// Null unless all that keeps the write from being sent to both is what can become a value.

@@ -2,6 +2,7 @@
 
 #include <bit>
 #include <cmath>
+#include <functional>
 #include <utility>
 
 #include <fmt/format.h>
@@ -113,16 +114,19 @@ void report_timestamps(ShardServices& shard, const ClientRequest& request) {
         if (const auto own = oldest_timestamp(plan, piece.values, std::nullopt)) shard.context().floors->see(*own, now);
         if (*timestamp >= now - sync::TimestampFloors::kMostSkew) [[likely]]
             continue;
-        if (now - plan.late_noted_at >= sync::Observations::kLateWriteResolution) plan.late_noted_age = 0;
-        const auto noted_age = plan.late_noted_age;
-        for (const auto& part : plan.parts) {
-            const auto age = late_age(*timestamp, part.element_change, now);
-            if (age <= noted_age) continue;
-            plan.late_noted_at = now;
-            plan.late_noted_age = age;
-            shard.context().observations->add(
-                {sync::Observation::Kind::late_write, part.keyspace, part.table, std::to_string(age)}, now);
-        }
+        const auto report = [&](sync::Observation::Kind kind, Plan::NotedAge& noted, const auto& change_of) {
+            if (now - noted.at >= sync::Observations::kLateWriteResolution) noted.age = 0;
+            const auto noted_age = noted.age;
+            for (const auto& part : plan.parts) {
+                const auto age = late_age(*timestamp, change_of(part), now);
+                if (age <= noted_age) continue;
+                noted = {now, age};
+                shard.context().observations->add({kind, part.keyspace, part.table, std::to_string(age)}, now);
+            }
+        };
+        report(sync::Observation::Kind::late_write, plan.late_write, std::mem_fn(&PlanPart::element_change));
+        report(sync::Observation::Kind::old_write, plan.old_write,
+               [](const PlanPart& part) { return part.is_delete ? ElementChange::none : ElementChange::alone; });
     }
 }
 

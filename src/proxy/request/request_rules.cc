@@ -52,6 +52,34 @@ std::string cleanup_refusal(const ClientRequest& request, const routing::Router&
         cleaned_at);
 }
 
+std::string old_write_refusal(const ClientRequest& request, ShardServices& shard) {
+    const auto now = shard.stats().recent_wall_micros;
+    const auto& context = shard.context();
+    for (const auto& piece : request.pieces) {
+        const auto oldest = oldest_timestamp(*piece.plan, piece.values, request.parameters.timestamp);
+        if (oldest.value_or(now) >= now - sync::TimestampFloors::kMostSkew) [[likely]]
+            continue;
+        for (const auto& part : piece.plan->parts) {
+            const auto* table = piece.plan->table_of(part);
+            if (table == nullptr || part.is_delete) continue;
+            for (const auto& route : routes_of(part, piece.values)) {
+                const auto since = shard.router()->of_scope(route.scope).copied_since;
+                const auto primary = routing::primary_of(route.phase);
+                if (since == 0 || *oldest >= since ||
+                    primary != context.observations->copied_side(route.scope, since) ||
+                    !context.accepted_losses.load()->requires_tombstones(*table, Micros(now - since)))
+                    continue;
+                return fmt::format(
+                    "the {} lacks the tombstones of {} from before timestamp {}, so this write could bring a deleted "
+                    "row back. Write with a later timestamp. The write was not executed. {}",
+                    routing::to_string(primary), table->cql_name(), since,
+                    schema::AcceptedLosses::remedy(*table, schema::AcceptedLosses::kTombstones));
+            }
+        }
+    }
+    return {};
+}
+
 std::string_view unsafe_write_refusal(const ClientRequest& request, const routing::Router& router,
                                       ServerKinds servers) {
     // An application that came from ScyllaDB already expects its behaviour.

@@ -29,6 +29,8 @@ struct ServerKinds {
 std::string_view closed_rows_refusal(const ClientRequest& request);
 /// The tombstones of a cleanup would hide the write on the target.
 std::string cleanup_refusal(const ClientRequest& request, const routing::Router& router);
+/// A write from before the copy, on a primary that got its rows by that copy. No read shows the original's tombstones.
+std::string old_write_refusal(const ClientRequest& request, ShardServices& shard);
 /// The clusters cannot execute the write as the application expects.
 std::string_view unsafe_write_refusal(const ClientRequest& request, const routing::Router& router, ServerKinds servers);
 /// The primary would ignore a condition that the source honours. Requires Traits::has_json_condition.

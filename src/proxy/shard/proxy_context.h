@@ -27,6 +27,7 @@
 #include "proxy/stats/usage.h"
 #include "runtime/listener.h"
 #include "runtime/stream.h"
+#include "schema/accepted_losses.h"
 #include "schema/context.h"
 #include "schema/owed_schema.h"
 #include "schema/schema_changes.h"
@@ -83,6 +84,8 @@ struct ProxyContext {
     std::shared_ptr<sync::TimestampFloors> floors = std::make_shared<sync::TimestampFloors>();
     /// True if the source answers reads that cannot be merged, even with stale rows (`unmergeable-reads: source`).
     std::atomic<bool> allows_stale_reads{false};
+    std::atomic<std::shared_ptr<const schema::AcceptedLosses>> accepted_losses{
+        std::make_shared<schema::AcceptedLosses>()};
     std::shared_ptr<ReadReports> reads = std::make_shared<ReadReports>();
     std::shared_ptr<WholeShadows> whole_shadows = std::make_shared<WholeShadows>();
     /// Closes and opens tables by the pending schema changes. Any shard; empty if nothing follows them.

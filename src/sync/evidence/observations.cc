@@ -18,7 +18,7 @@ bool is_detailed(const Observation& one) {
 
 std::int64_t resolution_of(Observation::Kind kind) {
     using enum Observation::Kind;
-    if (kind == late_write) return Observations::kLateWriteResolution;
+    if (kind == late_write || kind == old_write) return Observations::kLateWriteResolution;
     const bool is_exact = kind == future_cells_on_source || kind == future_cells_on_target || kind == preloaded ||
                           kind == copied_to_source || kind == purged_until || kind == lost_ttls ||
                           kind == stray_on_source || kind == stray_on_target || kind == clock_lead ||

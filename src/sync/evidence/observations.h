@@ -58,6 +58,7 @@ struct Observation {
         /// The values are the last begin and the last end of a period in which a Cassandra hid the times of elements.
         element_times_hidden = 27,
         element_times_shown = 28,
+        old_write = 29,  ///< as late_write, for any write but a DELETE
     };
     Kind kind = Kind::unmergeable_read;
     std::string keyspace;

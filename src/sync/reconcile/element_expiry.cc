@@ -159,7 +159,7 @@ Task<Result<std::vector<RowRef>>> ask_scylla(Work* work, ShapePtr shape, std::ve
         // WRITETIME takes no element of a list, and no marker.
         std::erase_if(rows, [&](const RowRef& row) { return !hides_an_expiry(*shape, row); });
     }
-    if (shows_fragments(work->pair.from, shape->table())) {
+    if (shows_fragments(work->pair.from.schema(), shape->table())) {
         AWAIT_VALUE(const auto undated, date_by_fragments(work, shape, rows));
         infer_markers(*work, shape->table(), rows, undated);
         co_return undated.elements;
@@ -187,7 +187,8 @@ Task<Result<ExpirySource>> find_expiries(Work* work, ShapePtr shape, std::vector
 }
 
 bool shows_markers(const Evidence& evidence, const GuardedSession& session, const cql::Table& table) {
-    return evidence.probes_ttls && (session.is_scylla() ? shows_fragments(session, table) : reads_ahead(session));
+    return evidence.probes_ttls &&
+           (session.is_scylla() ? shows_fragments(session.schema(), table) : reads_ahead(session));
 }
 
 bool may_have_element_ttls(const Observations& observations, const cql::Table& table) {

@@ -287,8 +287,7 @@ Task<Status> FragmentReader::date(std::span<const RowRef> rows, UndatedRows* und
 
 }  // namespace
 
-bool shows_fragments(const GuardedSession& session, const cql::Table& table) {
-    const auto schema = session.schema();
+bool shows_fragments(const cql::SchemaPtr& schema, const cql::Table& table) {
     if (!schema) return false;
     // MUTATION_FRAGMENTS has no feature of its own, so one of 6.0 stands for it. 5.4 has the statement, but uses freed
     // memory if it is sent without paging. With tablets Penumbra must search for the replicas, and some 6.x releases

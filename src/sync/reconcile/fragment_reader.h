@@ -7,7 +7,7 @@
 namespace penumbra::sync {
 
 /// Whether MUTATION_FRAGMENTS exists on this cluster and is safe for this table.
-bool shows_fragments(const GuardedSession& session, const cql::Table& table);
+bool shows_fragments(const cql::SchemaPtr& schema, const cql::Table& table);
 
 /// Sets the write time and expiry of collection elements from the fragments of a local quorum of the primary's
 /// replicas. The read that returned `rows` has left them on a quorum, so one of those replicas has the newest cell.

@@ -190,6 +190,8 @@ std::string_view Checkers::excuse_of_error(const Suspicion& suspicion) {
     if (world_.has_lost_disk && std::ranges::any_of(partitions, is_lost)) return "change_lost_with_disk";
     if (is_refused_after_cleanup(world_, previous_view_, violation, *partitions.front()))
         return "old_write_after_cleanup";
+    if (world_.features.has(Feature::refused_old_writes) && violation.text.contains("lacks the tombstones of"))
+        return "old_write_refused";
     if (world_.features.has(Feature::skewed_clocks) &&
         violation.text.find("the new primary has a later timestamp") != std::string::npos)
         return "skewed_write_refused";

@@ -17,7 +17,10 @@ void Excuses::grant() {
     }
     moved_.insert(on_target_.begin(), on_target_.end());
     for (auto* partition : std::exchange(application.backdated, {})) {
-        if (moved_.contains(partition)) world_.excuse(*partition, "old_write_after_switch");
+        // An old deletion of elements is not refused, and loses against their guessed timestamps.
+        const bool is_refused =
+            world_.features.has(Feature::refused_old_writes) && partition->table().columns != Columns::collections;
+        if (moved_.contains(partition) && !is_refused) world_.excuse(*partition, "old_write_after_switch");
         // Only the primary may hide it. A restart of the primary holds its resync back, so a verify sees the row.
         const auto* const owner = world_.owner_of(*partition);
         if (owner && owner->pending > 0) world_.may_differ.insert(partition);

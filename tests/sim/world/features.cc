@@ -74,6 +74,7 @@ constexpr auto kOdds = std::to_array<FeatureOdds>({
     {Feature::server_timestamps, "server_timestamps", kOnlyByName},  // nodes date writes as Cassandra does; see draw()
     {Feature::skewed_clusters, "skewed_clusters", kOnlyByName},      // within allowed-skew; see draw()
     {Feature::probes, "probes", kOnlyByName},                        // probe-ttls has its default; see draw()
+    {Feature::refused_old_writes, "refused_old_writes", kOnlyByName},  // nobody accepts the loss of tombstones
 });
 
 /// A feature gives another one a further chance. The rules apply in this order.
@@ -117,6 +118,7 @@ Features Features::draw(std::uint64_t seed) {
     bit(Feature::returning_site) = Dice(seed ^ 0x517E).percent(12);
     bit(Feature::record_refused) = Dice(seed ^ 0xF011).percent(50);
     bit(Feature::probes) = Dice(seed ^ 0x960B).percent(75);
+    bit(Feature::refused_old_writes) = Dice(seed ^ 0x01D5).percent(50) && features.has(Feature::old_timestamps);
     // The continuous verify reads the cold table, which would hide a needless scan.
     bit(Feature::default_watches) = Dice(seed ^ 0xDEFA).percent(70) && !features.has(Feature::cold_table);
     // The server dates a conditional write, so even one cluster loses writes that a skewed client mixes with it.

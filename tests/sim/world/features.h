@@ -70,6 +70,7 @@ enum class Feature : std::uint8_t {
     server_timestamps,
     skewed_clusters,
     probes,
+    refused_old_writes,
 };
 
 /// Each seed turns on a random subset, so that rare combinations are frequent in some rounds.

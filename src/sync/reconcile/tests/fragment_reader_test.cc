@@ -178,13 +178,13 @@ TEST_F(FragmentReplicas, ARefusalLeavesTheRowToTheRules) {
 TEST_F(FragmentReplicas, TabletsRequireALaterRelease) {
     auto schema = std::make_shared<cql::Schema>();
     from.schema_now = [&] { return schema; };
-    EXPECT_FALSE(shows_fragments(from, table));
+    EXPECT_FALSE(shows_fragments(from.schema(), table));
     schema->set_features({std::string(cql::feature::kCheckedCompactionOptions)});
-    EXPECT_FALSE(shows_fragments(from, table)) << "5.4";
+    EXPECT_FALSE(shows_fragments(from.schema(), table)) << "5.4";
     schema->set_features({std::string(cql::feature::kUncheckedTombstoneCompaction)});
-    EXPECT_TRUE(shows_fragments(from, table));
+    EXPECT_TRUE(shows_fragments(from.schema(), table));
     schema->edit_keyspace_options("ks")["tablets"] = "{'enabled': true}";
-    EXPECT_FALSE(shows_fragments(from, table));
+    EXPECT_FALSE(shows_fragments(from.schema(), table));
 }
 
 TEST_F(FragmentReplicas, AStatementWithTooManyKeysIsHalved) {
