@@ -345,7 +345,7 @@ state: /var/lib/penumbra
 #record-keyspace: penumbra
 
 # What a table may lose in a move: KEYSPACE.TABLE=masks, =encryption, =row-ttl, =index, =trigger, =constraints,
-# =options, =time-zone or =cdc; during a copy =cdc or =vector-index. * is a wildcard.
+# =options, =time-zone, =tombstones or =cdc; during a copy =cdc or =vector-index. * is a wildcard.
 # A reload applies a change.
 #accept-schema-loss: []
 

@@ -33,7 +33,7 @@ struct MigrationRoute {
     std::int64_t cleaned_at = 0;
     /// The target lacks the tombstones from before this timestamp. 0 while the migration is not shadowed.
     std::int64_t shadow_since = 0;
-    /// The same, but it outlasts `complete`.
+    /// The primary lacks the tombstones from before this timestamp, because it got its rows by a copy. 0: it has all.
     std::int64_t copied_since = 0;
 };
 

@@ -19,7 +19,8 @@ from differ.running import Options, Pair, Run
 
 @pytest.mark.timeout(1200)
 def test_nobody_can_tell(penumbra, source, target, capsys: pytest.CaptureFixture[str]) -> None:
-    process = penumbra("--request-timeout", "1m")  # Schema changes take seconds on a busy machine.
+    # Schema changes take seconds on a busy machine. The generator uses old timestamps.
+    process = penumbra("--request-timeout", "1m", "--accept-schema-loss", "*.*=tombstones")
     seed = int(os.environ.get("PENUMBRA_SEED", time.time()))
     statements = int(os.environ.get("PENUMBRA_STATEMENTS", "20000"))
     version = int(os.environ.get("PENUMBRA_PROTOCOL", "4"))

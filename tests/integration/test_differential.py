@@ -19,7 +19,8 @@ from differ.running import Options, Pair, Run  # noqa: E402
 @pytest.mark.cassandra_only("source and target are the judges, and a shim is no judge of the proxy")
 @pytest.mark.parametrize(("version", "statements"), [(3, 3000), (4, 14000), (5, 3000)], ids=["v3", "v4", "v5"])
 def test_nobody_can_tell(penumbra, source, target, version: int, statements: int) -> None:
-    process = penumbra("--request-timeout", "1m")  # A busy machine is no difference.
+    # A busy machine is no difference. The generator uses old timestamps.
+    process = penumbra("--request-timeout", "1m", "--accept-schema-loss", "*.*=tombstones")
     seed = int(os.environ.get("PENUMBRA_SEED", "1"))
     pair = Pair(process.contact_point, source.contact_point, target.contact_point, admin=process.admin)
     run = Run(pair, Options(statements=statements, seed=seed, version=version, lanes=2, shrinks=1,

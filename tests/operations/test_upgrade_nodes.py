@@ -11,7 +11,7 @@ YEAR = 365 * 86400
 
 def test_a_cluster_is_upgraded_node_by_node(begin) -> None:
     """The cluster is the primary for its first and last node, and the standby for the second."""
-    it = begin(phase=None)
+    it = begin("--accept-schema-loss", "*.*=tombstones", phase=None)  # One write is a year old.
     it.create_user("owner", rights=("ALL",))  # Only 5.0 includes UNMASK.
     year_ago = int((time.time() - YEAR) * 1e6)
     it.twins.execute(notes.tag(1, "recent"), notes.tag(2, "old", timestamp=year_ago))

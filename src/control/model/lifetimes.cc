@@ -77,10 +77,8 @@ bool has_late_writer(const cql::Table& table, const Guesses& guesses, Nanos usag
 /// Whether the proxy would refuse a client's writes after the change of the primary: see proxy::old_write_refusal().
 bool has_old_writer(const cql::Table& table, const Guesses& guesses, Nanos usage_window) {
     const auto& migration = guesses.migration;
-    const auto since = migration.shadow_since.value_or(guesses.now);
-    if (routing::primary_of(migration.phase) == guesses.side ||
-        copied_side(migration, guesses.evidence) != guesses.side)
-        return false;
+    const auto since = copied_since(migration, guesses.side);
+    if (since == 0 || routing::primary_of(migration.phase) == guesses.side) return false;
     return guesses.accepted.requires_tombstones(table, Micros(guesses.now - since)) &&
            has_writer_before(Observation::Kind::old_write, table, guesses, since, usage_window);
 }

@@ -184,7 +184,14 @@ struct Migration {
     /// Of a migration of whole tables: the migrations of named tenants that were complete when it got its scope.
     std::set<routing::ScopeId> follows = {};
     std::optional<UnsafeFailover> unsafe_failover = std::nullopt;  ///< the last one, until `penumbra at-risk drop`
+    std::array<WallMicros, 2> copies = {};  ///< copied_since() by Side, once the source has got rows from the target
 };
+
+/// The cluster got its rows by a copy, and lacks the tombstones from before this time. 0 if it has them all.
+inline WallMicros copied_since(const Migration& migration, routing::Side side) {
+    if (migration.copies[0] != 0) return migration.copies[static_cast<std::size_t>(side)];
+    return side == routing::Side::target ? migration.shadow_since.value_or(0) : 0;
+}
 
 /// Whether it is a standby whose primary is the source. It requires no way back after a failover.
 inline bool has_standby_target(const Migration& migration) {

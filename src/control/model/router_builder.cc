@@ -16,7 +16,7 @@ routing::MigrationRoute route_of(const Migration& migration) {
             migration.sync.failed_over_at.has_value(),
             migration.sync.cleaned_at,
             routing::is_shadowed(migration.phase) ? migration.shadow_since.value_or(0) : 0,
-            migration.shadow_since.value_or(0)};
+            copied_since(migration, routing::primary_of(migration.phase))};
 }
 
 routing::Availability availability_of(const RouterBuilder::Input& input,

@@ -52,11 +52,13 @@ class Transition {
 
     void operator()(const event::PhaseChanged& change) {
         const bool was_shadowed = is_shadowed();
+        const bool was_complete = migration_.phase == Phase::target_only;
         enter(change.to);
         sync_.failed_over_at.reset();
         sync_.is_promoting = false;
         if (!was_shadowed && is_shadowed()) {
             const bool is_uneven = sync_.has_uneven_replicas;
+            note_copy_to(was_complete ? Side::source : Side::target);
             begin_shadowing(change.cleaned_at);
             if (is_uneven) {
                 doubt({.why = "single replicas of the target may have rows of an earlier attempt",
@@ -298,6 +300,7 @@ class Transition {
         }
         sync_.has_only_copy = false;
         if (!is_shadowed()) return;
+        note_copy_to(rebuild.side);
         begin_shadowing(sync_.cleaned_at);
         sync_.is_rebuilt = true;
         doubt(Cause::unknown, fmt::format("the {} was rebuilt", routing::to_string(rebuild.side)));
@@ -358,6 +361,15 @@ class Transition {
             // The repair would hide that the sample differs.
             if (std::exchange(one.is_sample, false)) one.rows = Extent::all();
         });
+    }
+
+    /// Call it before begin_shadowing().
+    void note_copy_to(Side side) {
+        if (side == Side::source) {
+            migration_.copies = {now_, copied_since(migration_, Side::target)};
+        } else if (migration_.copies[0] != 0) {
+            migration_.copies[1] = now_;
+        }
     }
 
     void begin_shadowing(WallMicros cleaned_at) {

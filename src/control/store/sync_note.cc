@@ -120,6 +120,7 @@ json::object encode_record(const Migration& migration) {
         note["divergence"] = json::array{found.only_on_shadow, found.only_on_primary, found.changed};
     if (const auto& unsafe = migration.unsafe_failover)
         note["unsafe_failover"] = json::object{{"at", unsafe->at}, {"why", unsafe->why}};
+    if (migration.copies[0] != 0) note["copies"] = json::value_from(migration.copies);
     if (const auto& verify = record.full_verify) {
         json::array tables;
         for (const auto& [name, rows] : verify->largest_tables)
@@ -180,13 +181,14 @@ void decode_record(const json::value& in, SyncRecord& record) {
 }  // namespace
 
 std::string encode_sync(const Migration& migration) {
-    const bool is_blank = migration.sync == SyncRecord() && !migration.unsafe_failover;
+    const bool is_blank = migration.sync == SyncRecord() && !migration.unsafe_failover && migration.copies[0] == 0;
     return is_blank ? std::string() : json::serialize(encode_record(migration));
 }
 
 Status decode_sync(std::string_view text, Migration& migration) {
     migration.sync = {};
     migration.unsafe_failover.reset();
+    migration.copies = {};
     if (text.empty()) {
         if (routing::is_shadowed(migration.phase)) migration.sync.doubts.add({.why = "the state has no proof"});
         return ok();
@@ -196,6 +198,8 @@ Status decode_sync(std::string_view text, Migration& migration) {
         decode_record(note, migration.sync);
         if (const auto* unsafe = note.as_object().if_contains("unsafe_failover"))
             migration.unsafe_failover = {unsafe->at("at").as_int64(), etcd::text(*unsafe, "why")};
+        if (const auto* copies = note.as_object().if_contains("copies"))
+            migration.copies = {copies->at(0).as_int64(), copies->at(1).as_int64()};
     } catch (const std::exception& error) {
         return fail(Errc::corrupt,
                     fmt::format("state store: the note '{}' is damaged: {}", text.substr(0, 80), error.what()));

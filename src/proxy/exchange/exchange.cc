@@ -84,8 +84,13 @@ void Exchange::start() {
             return refuse(cql::ErrorCode::invalid, why);
     }
     if (request_.is_write()) {
-        if (const auto why = old_write_refusal(request_, shard_); !why.empty()) [[unlikely]]
+        if (const auto why = old_write_refusal(request_, shard_);
+            !why.empty() && !(forwarder_ && forwarder_->may_be_applied())) [[unlikely]] {
+            gates_.end_hold();
+            ++shard_.counters().errors;
+            gates_.count_failure();
             return refuse(cql::ErrorCode::invalid, why);
+        }
         if (!await_clock()) return;
     }
     if (shard_.fleet() && !serve_here(phases)) [[unlikely]]

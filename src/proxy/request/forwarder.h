@@ -59,6 +59,7 @@ class Forwarder final : public cluster::Request, public LeaderLink::Waiter {
     void send(bool may_be_applied = false);
     /// True while the request is at the leader or waits for one.
     bool is_active() const { return state_.is_active; }
+    bool may_be_applied() const { return state_.may_be_applied; }
     void on_new_leader();
     /// Answers the request, because its time is over.
     void give_up(std::string_view why);

@@ -66,7 +66,6 @@ std::string old_write_refusal(const ClientRequest& request, ShardServices& shard
                 const auto since = shard.router()->of_scope(route.scope).copied_since;
                 const auto primary = routing::primary_of(route.phase);
                 if (since == 0 || *oldest >= since ||
-                    primary != context.observations->copied_side(route.scope, since) ||
                     !context.accepted_losses.load()->requires_tombstones(*table, Micros(now - since)))
                     continue;
                 return fmt::format(

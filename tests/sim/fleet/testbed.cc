@@ -76,6 +76,7 @@ rounds::Words Testbed::flags() {
     set("--source", source_.contact_points());
     set("--target", target_.contact_points());
     set("--tenant-column", "tenant_id");
+    set("--accept-schema-loss", "*.*=tombstones");  // Some incidents send old timestamps.
     set("--request-timeout", seconds(rounds::kRequestTimeout));
     set("--shadow-timeout", seconds(rounds::kShadowTimeout));
     set("--hold-timeout", seconds(rounds::kHoldTimeout));

@@ -134,7 +134,7 @@ TEST(Expiry, ALockThatIsRenewedThroughTheProxyDelaysNoComplete) {
 }
 
 TEST(Expiry, ALockEndsAfterAnInsertThatIsOlderThanItsMarker) {
-    Scenario::play({}, [](Scenario& scenario) {
+    Scenario::play({"old_timestamps"}, [](Scenario& scenario) {
         move_locks(scenario, 1, 0);
         show_ttl(scenario);
         Client client(scenario.deployment().contact_points());

@@ -173,7 +173,7 @@ TEST(Timestamps, AFailedWriteHidesNoWriteAfterASwitch) {
 }
 
 TEST(Timestamps, AFailedWriteHidesNoWriteAfterAResyncAndAReverse) {
-    Scenario::play({}, [](Scenario& scenario) {
+    Scenario::play({"old_timestamps"}, [](Scenario& scenario) {
         stand_by_with_docs(scenario);
         const auto written_on = [&scenario](Side side) {
             return scenario.world().site(side).cluster().read("SELECT writetime(v) FROM shop.docs").value().print();

@@ -513,5 +513,23 @@ TEST(ShadowState, AVerifyThatCouldNotReadSomeRowsIsRepeated) {
     EXPECT_FALSE(is_repeated("", Seconds(1), Seconds(901)));
 }
 
+TEST(CopiedSince, EachClusterKeepsTheTimeOfItsOwnCopy) {
+    Migration migration;
+    const auto times = [&] {
+        return std::pair(copied_since(migration, Side::source), copied_since(migration, Side::target));
+    };
+    using Times = std::pair<WallMicros, WallMicros>;
+    apply(migration, event::PhaseChanged{Phase::shadow_async}, 10);
+    apply(migration, event::PhaseChanged{Phase::target_primary}, 20);
+    EXPECT_EQ(times(), Times(0, 10));
+    apply(migration, event::ClusterRebuilt{Side::source}, 30);
+    EXPECT_EQ(times(), Times(30, 10));
+    apply(migration, event::PhaseChanged{Phase::shadow_sync}, 40);
+    apply(migration, event::PhaseChanged{Phase::source_only}, 50);
+    EXPECT_EQ(times().first, 30);
+    apply(migration, event::PhaseChanged{Phase::shadow_async}, 60);
+    EXPECT_EQ(times(), Times(30, 60));
+}
+
 }  // namespace
 }  // namespace penumbra::control
