@@ -112,7 +112,8 @@ std::string_view obstacle_of_guesses(World& world, const AppTable& table, const 
         return "move_with_future_cell_and_conditions";
     // Only its words tell the three causes of `ttls_known` apart, and preloaded rows have no excuse.
     const bool has_guess = says("ttls_known", table.full_name());
-    if (has_guess && says("ttls_known", "timestamps from before the copy") && table.columns == Columns::collections &&
+    const bool minds_age = table.columns == Columns::collections || world.features.has(Feature::refused_old_writes);
+    if (has_guess && says("ttls_known", "timestamps from before the copy") && minds_age &&
         world.features.has(Feature::old_timestamps))
         return "move_with_late_writer";
     const bool has_ttls = world.has_default_ttls || has_hidden_ttls(table, world.features);

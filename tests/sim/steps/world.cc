@@ -48,11 +48,8 @@ Words flags_of(const Features& features, Dice& dice, const Site& source, const S
         set("--verify.standby-rows-per-second", "0");
     }
     if (!features.has(Feature::probes)) set("--probe-ttls", "off");
-    if (features.has(Feature::refused_old_writes)) {
-        set("--usage-window", "60s");  // The gate opens before the operator gives up.
-    } else if (features.has(Feature::old_timestamps)) {
+    if (features.has(Feature::old_timestamps) && !features.has(Feature::refused_old_writes))
         set("--accept-schema-loss", "*.*=tombstones");
-    }
     set("--log-format", "text");
     set("--shards", dice.pick({"1", "1", "2"}));
     if (features.has(Feature::routes)) {

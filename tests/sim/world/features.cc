@@ -118,9 +118,9 @@ Features Features::draw(std::uint64_t seed) {
     bit(Feature::returning_site) = Dice(seed ^ 0x517E).percent(12);
     bit(Feature::record_refused) = Dice(seed ^ 0xF011).percent(50);
     bit(Feature::probes) = Dice(seed ^ 0x960B).percent(75);
-    // Its short usage-window would make the gates forget users and statements that the checkers remember.
-    bit(Feature::refused_old_writes) = Dice(seed ^ 0x01D5).percent(70) && features.has(Feature::old_timestamps) &&
-                                       !features.has(Feature::logins) && !features.has(Feature::standby);
+    // The gate would keep a standby from being ready, which its checkers take for a fault.
+    bit(Feature::refused_old_writes) =
+        Dice(seed ^ 0x01D5).percent(30) && features.has(Feature::old_timestamps) && !features.has(Feature::standby);
     // The continuous verify reads the cold table, which would hide a needless scan.
     bit(Feature::default_watches) = Dice(seed ^ 0xDEFA).percent(70) && !features.has(Feature::cold_table);
     // The server dates a conditional write, so even one cluster loses writes that a skewed client mixes with it.
