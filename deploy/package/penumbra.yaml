@@ -311,8 +311,8 @@ state: /var/lib/penumbra
 # A reload applies a change.
 #collection-ttl: []
 
-# Read the hidden TTLs of rows and collection elements, from Cassandra 4.0 and ScyllaDB 6.0 on.
-# Without it, collection-ttl applies.
+# Read the hidden TTLs of rows and collection elements, from Cassandra 4.0 and ScyllaDB 6.0 on. Without it,
+# collection-ttl applies.
 #probe-ttls: on
 
 # Disk space for the values that repairs removed. A repair stops when it is full.

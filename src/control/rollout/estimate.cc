@@ -105,7 +105,7 @@ class SizeSample {
 
     Task<Status> add(const TenantTable* table) {
         constexpr std::size_t kMeasuredPartitions = 8;
-        if (by_.passed(Shard::here().now())) co_return fail(Errc::timeout, "no time was left");
+        if (by_.passed(Shard::here().clock().now())) co_return fail(Errc::timeout, "no time was left");
         AWAIT_VALUE(const auto found, partitions_of(table));
         PartitionSize sum;
         std::size_t measured = 0;
@@ -116,7 +116,7 @@ class SizeSample {
             sum.rows += one.rows;
             sum.bytes += one.bytes;
             ++measured;
-            if (hurry_at_.passed(Shard::here().now())) break;
+            if (hurry_at_.passed(Shard::here().clock().now())) break;
         }
         const auto partitions = static_cast<double>(found.keys.size()) / found.ring_share;
         const auto weight = partitions / static_cast<double>(std::max<std::size_t>(measured, 1));
