@@ -16,7 +16,8 @@ pytestmark = pytest.mark.cassandra_only("DDL of Cassandra, and its rows read beh
 @pytest.fixture
 def moved(penumbra, connect, keyspace):
     """A process, a session through it whose keyspace is made on both clusters, and what moves all tables of it."""
-    process = penumbra("--accept-schema-loss", "*.tags=tombstones,*.links=tombstones")  # Their clients count milliseconds.
+    # The clients of these tables count milliseconds.
+    process = penumbra("--accept-schema-loss", "*.tags=tombstones,*.links=tombstones")
     session = connect(process)
     session.execute(f"CREATE KEYSPACE {keyspace} WITH replication = "
                     f"{{'class': 'NetworkTopologyStrategy', 'replication_factor': 1}}", timeout=60)

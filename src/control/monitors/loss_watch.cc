@@ -221,8 +221,8 @@ void LossWatch::note(const sync::Finding& finding) {
                                      !finding.shadow_only_lacks && has_new_ring(finding.primary) &&
                                      !has_new_ring(shadow);
     // A node that has joined without one table lacks the others too. A sample misses that where its rows are newer.
-    const bool is_unstreamed =
-        is_whole_table && finding.replicas_lack_rows && !finding.may_be_hinted && has_new_ring(shadow);
+    // No hint brings a row to a node that has joined after its write.
+    const bool is_unstreamed = is_whole_table && finding.replicas_lack_rows && has_new_ring(shadow);
     const auto why = finding.quorums_differ
                          ? fmt::format("{} found differences in {}{}", name_of(finding.finder), table,
                                        is_explained || is_primary_to_blame ? " after nodes joined or left" : "")

@@ -89,6 +89,7 @@ class ProbePlanner {
                          columns_};
         if (width > 0) {
             std::vector<std::string> names;
+            names.reserve(width);
             for (std::size_t i = 0; i < width; ++i) names.push_back(cql::quote_identifier(shape_.clustering()[i].name));
             const std::vector<std::string_view> markers(width, "?");
             const auto columns = fmt::to_string(fmt::join(names, ", "));

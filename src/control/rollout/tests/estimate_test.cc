@@ -13,7 +13,7 @@ using ::testing::IsEmpty;
 
 // Each partition of the played source has 10 rows and 1,000 bytes.
 
-Task<Estimate> estimate_of_all(testing::World* w, RolloutSpec spec) {
+Task<Estimate> estimate_of_all(testing::World* w, const RolloutSpec& spec) {
     const auto migrations = w->coordinator->list();
     return estimate_rollout(w->coordinator.get(), migrations, spec, plan_waves(migrations, spec, {}, 0));
 }
