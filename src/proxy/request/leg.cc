@@ -303,9 +303,14 @@ void Leg::on_failed(const Error& error, cluster::Applied applied) {
         if (!has_other_in_flight() && repeat(cluster::Pool::First::gone)) return;
     }
     const bool is_lost_read = has_others && request_.is_read();
-    if ((did_nothing || is_lost_read) && !has_other_in_flight() && state_.retries++ < 2)
-        return send(side_);  // the pool picks a node that is up
-    end(how, nullptr, &error);
+    if (!(did_nothing || is_lost_read) || has_other_in_flight() || state_.retries++ >= 2)
+        return end(how, nullptr, &error);
+    if (applied != cluster::Applied::no && error.code != Errc::overloaded) {
+        // The lost node may still count as up, because its other connections end a moment later.
+        if (const auto other = shard_.pool(side_).second_node(placement(), node(), cluster::Pool::First::gone))
+            return send_next(&*other);
+    }
+    send(side_);  // the pool picks a node that is up
 }
 
 void Leg::end_stale(const PreparedPtr& statement, std::string why) {
