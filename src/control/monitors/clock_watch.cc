@@ -23,8 +23,8 @@ constexpr Nanos kLook = Millis(250);
 constexpr Nanos kSet = Millis(2);
 /// Writes may get a wrong time while a step is judged, so a silent cluster must not delay that for long.
 constexpr Nanos kStepTimeout = Millis(750);
-/// The replay waits for the end of a dispute, and only a measurement shows it.
-constexpr Nanos kDisputedEvery = Seconds(1);
+/// The interval while the time is disputed, which pauses the replay, or while a cluster that is up has no reading.
+constexpr Nanos kUrgentEvery = Seconds(1);
 
 double seconds(Nanos duration) {
     return std::chrono::duration<double>(duration).count();
@@ -271,12 +271,23 @@ void ClockWatch::judge(Side side) {
     warned_[at] = apart;
 }
 
+bool ClockWatch::is_due(SteadyTime measured_at) const {
+    // A cluster that was down at the start may be a primary, and its writes require its time.
+    const auto is_new = [this](Side side) {
+        const auto at = static_cast<std::size_t>(side);
+        return !readings_[at] && !clusters_[at]->live_nodes().empty();
+    };
+    const bool is_urgent = is_disputed() || std::ranges::any_of(routing::kSides, is_new);
+    const auto age = Shard::here().clock().now() - measured_at;
+    return has_new_mixed_writes() || age >= (is_urgent ? kUrgentEvery : options_.every);
+}
+
 Task<void> ClockWatch::run(ClockWatch* self) {
     while (!self->stop_.requested()) {
         co_await self->measure();
         // A clock drifts, or is set, and nobody tells.
-        const auto next = Shard::here().clock().now() + (self->is_disputed() ? kDisputedEvery : self->options_.every);
-        while (Shard::here().clock().now() < next && !self->stop_.requested() && !self->has_new_mixed_writes()) {
+        const auto measured_at = Shard::here().clock().now();
+        while (!self->stop_.requested() && !self->is_due(measured_at)) {
             co_await sleep(std::min(kLook, self->options_.every), &self->stop_);  // ends with stop()
             co_await self->follow_own_clock();
         }

@@ -96,6 +96,7 @@ class ClockWatch {
     Nanos fleet_lead() const;
     proxy::ClockLead lead_of(std::size_t side) const;
     bool has_new_mixed_writes() const;
+    bool is_due(SteadyTime measured_at) const;
     /// Refers the stored readings to the host's clock as it is now.
     void shift_readings();
     /// How far the host's clock is ahead of ours.
